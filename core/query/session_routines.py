@@ -13,7 +13,7 @@ from phantomdb.core.query.errors import FeatureNotSupported, ReadOnlyTransaction
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table, Trigger
-    from phantomdb.core.tables.layout import Row
+    from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.tables.rows import RowTransaction
 
 
