@@ -25,6 +25,7 @@ from .status cimport ErrorDetail
 from .table cimport TableCache
 from .values cimport ValueLog
 from .view cimport View
+from .watermarks cimport Watermarks
 
 cdef enum Durability:
     DURABILITY_NONE = 0              # handed to the operating system: survives kill -9
@@ -95,6 +96,7 @@ cdef class Engine:
     cdef bint frozen                             # commits wait (an ingest installs its tables) or are another node's
     cdef Claims *claims                          # of all open transactions that have some
     cdef Gaps *gaps                              # where there is nothing any more; never NULL
+    cdef Watermarks watermarks                   # how old the rows of some ranges are at most
     cdef uint64_t commits                        # statistics, as the next two
     cdef uint64_t bytes_written
     cdef uint64_t stall_ns

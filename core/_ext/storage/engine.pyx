@@ -83,6 +83,7 @@ cdef class Engine:
         condition_init(&self.room_condition)
         mutex_init(&self.snapshot_mutex)
         mutex_init(&self.work_mutex)
+        mutex_init(&self.watermarks.mutex)
         condition_init(&self.work_condition)
         self.guard = guard_new()
         if self.guard != NULL:
@@ -125,6 +126,7 @@ cdef class Engine:
         condition_destroy(&self.room_condition)
         mutex_destroy(&self.snapshot_mutex)
         mutex_destroy(&self.work_mutex)
+        mutex_destroy(&self.watermarks.mutex)
         condition_destroy(&self.work_condition)
 
     # ---------------------------------------------------------------- small questions

@@ -184,7 +184,7 @@ cdef class FeedCursor:
         merged = NULL
         try:
             with nogil:
-                moved = view_sources(view, NULL, 0, NULL, 0, 0, 131072, sources) if sources != NULL else NO_MEMORY
+                moved = view_sources(view, NULL, 0, NULL, 0, 0, 0, 131072, sources) if sources != NULL else NO_MEMORY
                 if moved >= 0:
                     merged = merge_cursor(sources, moved)
                     moved = NO_MEMORY if merged == NULL else merged.seek(merged, first_key, first_size)

@@ -9,6 +9,7 @@ from libc.stddef cimport size_t
 
 from .cursor cimport Cursor, RangeTombstone
 from .gaps cimport Dead
+from .watermarks cimport Watermarks
 
 # Takes over the cursors in `sources` (freed with the merge, also on failure: then NULL).
 # Equal (key, ts) in two sources: the source with the smaller index wins, the other is skipped.
@@ -22,7 +23,8 @@ cdef struct ReadCursor:
     uint32_t value_size
     uint64_t ts
     int kind                         # KIND_PUT or KIND_POINTER
-    Dead dead                        # what it passes without a row; whoever made it says which gaps it knows
+    Dead dead                        # the keys without a row that it passes; the caller sets the gaps it may jump
+    uint64_t watermark_ts            # set by the caller: older versions are not rows (watermarks.pxd)
 
 # Takes over `source`; borrows the tombstones (they must outlive it). Bounds are copied: start
 # inclusive, stop exclusive, NULL = open.
@@ -31,6 +33,8 @@ cdef ReadCursor *read_cursor_new(Cursor *source, uint64_t snapshot, const RangeT
                                  const char *stop, size_t stop_size, bint reverse) noexcept nogil
 # 1: the next row is current, 0: end, < 0: status.
 cdef int read_cursor_next(ReadCursor *cursor) noexcept nogil
+# After the last row: adds what the reader has learned about its range, if that is worth keeping.
+cdef void read_cursor_add_watermark(const ReadCursor *cursor, Watermarks *watermarks) noexcept nogil
 cdef void read_cursor_free(ReadCursor *cursor) noexcept nogil
 
 # Largest timestamp <= snapshot of a tombstone covering `key`, or 0.

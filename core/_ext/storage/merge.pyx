@@ -32,10 +32,12 @@ from .cursor cimport Cursor, RangeTombstone, bound_word, compare_keys, compare_p
 from .gaps cimport dead_ends, dead_free, dead_grows
 from .held cimport Held, copy_bytes, hold, holds, key_after
 from .status cimport NO_MEMORY
+from .watermarks cimport Watermarks, watermarks_add
 
 cdef enum:
     STEPS_BEFORE_SEEK = 8
     FIRST_SETTLE_STEPS = 16
+    WATERMARK_ROWS = 1000            # shorter scans gain too little from a watermark
 
 
 # ---------------------------------------------------------------------------- merge
@@ -45,6 +47,10 @@ cdef struct Source:                  # a place of the heap
     Cursor *cursor
     uint32_t index                   # in the caller's array; the smaller one wins a tie
     uint32_t rest                    # bytes of the key behind the shared ones, if `prefix` has them all; else MORE
+
+cdef struct Step:                    # a source that leaves its key
+    uint32_t place
+    int moved
 
 cdef struct MergeCursor:
     Cursor row                       # first, so that a MergeCursor * is a Cursor *
@@ -56,7 +62,7 @@ cdef struct MergeCursor:
     uint32_t shared                  # bytes, 8 at most, with which the keys that matter begin
     uint64_t shared_word             # they, big-endian
     uint64_t shared_mask
-    size_t *places                   # [count], for _merge_next_key
+    Step *steps                      # [count], for _merge_next_key
     Source heap[0]                   # [count]
 
 cdef enum:
@@ -299,36 +305,40 @@ cdef int _merge_previous(Cursor *self) noexcept nogil:
 
 
 cdef int _merge_next_key(Cursor *self) noexcept nogil:
-    """Sources that stand on the key are a part of the heap that begins at its root: each goes beyond by itself, the
-    lowest place first, so all are put in order once."""
+    """The sources that stand on the key form a part of the heap that begins at its root. Each leaves the key by itself;
+    then they are put in order once, from the bottom up."""
     cdef MergeCursor *merge = <MergeCursor *> self
+    cdef Step *steps = merge.steps
     cdef size_t count = 1, i = 0, child
     cdef bint are_most
     cdef Cursor *top
-    cdef int moved, status
     if merge.live == 0 or (merge.backward and _turn(merge) < 0):
         return merge.failure
     top = merge.heap[0].cursor
     if merge.rival and not _have_one_key(merge.heap, &merge.heap[merge.rival]):
         return _root_moved(merge, top.next_key(top))
-    merge.places[0] = 0
+    steps[0].place = 0
     while i < count:
-        for child in range(2 * merge.places[i] + 1, min(2 * merge.places[i] + 3, merge.live)):
+        for child in range(2 * steps[i].place + 1, min(2 * steps[i].place + 3, merge.live)):
             if _have_one_key(merge.heap, &merge.heap[child]):
-                merge.places[count] = child
+                steps[count].place = <uint32_t> child
                 count += 1
         i += 1
     if count == 1:
         return _root_moved(merge, top.next_key(top))
+    # All move before any key is read: a load right after the stores that assemble a table's key stalls the processor.
+    for i in range(count - 1, -1, -1):
+        top = merge.heap[steps[i].place].cursor
+        steps[i].moved = top.next_key(top)
+        if steps[i].moved < 0:
+            return _fail_merge(merge, steps[i].moved)
     merge.rival = 0
-    are_most = 2 * count > merge.live                # mostly they meet again on the next key, in the same order
-    while count > 0:
-        count -= 1
-        top = merge.heap[merge.places[count]].cursor
-        moved = top.next_key(top)
-        status = _reload(merge, merge.places[count], moved) if are_most else _restore(merge, merge.places[count], moved)
-        if status < 0:
-            return status
+    are_most = 2 * count > merge.live                # they usually meet again on the next key, in the same order
+    for i in range(count - 1, -1, -1):
+        if are_most:
+            _reload(merge, steps[i].place, steps[i].moved)
+        else:
+            _restore(merge, steps[i].place, steps[i].moved)
     if are_most and not _is_heap(merge):
         _make_heap(merge)
     return _show(merge)
@@ -389,7 +399,7 @@ cdef Cursor *merge_cursor(Cursor **sources, size_t count) noexcept nogil:
     if count == 1:
         return sources[0]
     if missing == 0:
-        merge = <MergeCursor *> malloc(sizeof(MergeCursor) + count * (sizeof(Source) + sizeof(size_t)))
+        merge = <MergeCursor *> malloc(sizeof(MergeCursor) + count * (sizeof(Source) + sizeof(Step)))
     if merge == NULL:
         for i in range(count):
             if sources[i] != NULL:
@@ -397,7 +407,7 @@ cdef Cursor *merge_cursor(Cursor **sources, size_t count) noexcept nogil:
         return NULL
     memset(merge, 0, sizeof(MergeCursor))
     merge.count = count
-    merge.places = <size_t *> (merge.heap + count)
+    merge.steps = <Step *> (merge.heap + count)
     for i in range(count):
         merge.heap[i].cursor = sources[i]
         merge.heap[i].index = <uint32_t> i
@@ -456,6 +466,8 @@ cdef struct Reader:                  # what a ReadCursor * points to
     uint64_t stop_word               # its first 8 bytes
     bint reverse
     int where
+    uint64_t row_count
+    uint64_t oldest_ts               # of its rows so far
     Held key                         # of the key being looked at, with room for one byte more
     Held value                       # reverse only: its best version so far
 
@@ -505,8 +517,9 @@ cdef int _settle(Reader *reader) noexcept nogil:
 
 
 cdef inline bint _is_row(const Reader *reader, const char *key, size_t key_size, uint64_t ts, int kind) noexcept nogil:
-    return kind != KIND_DELETE and (reader.tombstone_count == 0 or ts >= covering_tombstone(
-        reader.tombstones, reader.tombstone_count, key, key_size, reader.snapshot))
+    return kind != KIND_DELETE and ts >= reader.row.watermark_ts and (
+        reader.tombstone_count == 0
+        or ts >= covering_tombstone(reader.tombstones, reader.tombstone_count, key, key_size, reader.snapshot))
 
 
 cdef inline int _skip_newer(Reader *reader) noexcept nogil:
@@ -658,7 +671,7 @@ cdef ReadCursor *read_cursor_new(Cursor *source, uint64_t snapshot, const RangeT
     memset(reader, 0, sizeof(Reader))
     count_birth(READ_CURSOR)
     reader.source = source
-    reader.snapshot = reader.row.dead.snapshot = snapshot
+    reader.snapshot = reader.oldest_ts = reader.row.dead.snapshot = snapshot
     reader.reverse = reverse
     reader.where = NOT_STARTED
     if stop != NULL:
@@ -675,9 +688,19 @@ cdef ReadCursor *read_cursor_new(Cursor *source, uint64_t snapshot, const RangeT
 
 cdef int read_cursor_next(ReadCursor *cursor) noexcept nogil:
     cdef Reader *reader = <Reader *> cursor
-    if reader.reverse:
-        return _next_backward(reader)
-    return _next_forward(reader)
+    cdef int moved = _next_backward(reader) if reader.reverse else _next_forward(reader)
+    if moved == 1:
+        reader.row_count += 1
+        reader.oldest_ts = min(reader.oldest_ts, cursor.ts)
+    return moved
+
+
+cdef void read_cursor_add_watermark(const ReadCursor *cursor, Watermarks *watermarks) noexcept nogil:
+    cdef const Reader *reader = <const Reader *> cursor
+    if reader.row_count >= WATERMARK_ROWS and reader.oldest_ts > cursor.watermark_ts and (
+            reader.source.next == _merge_next):              # one source alone cannot be left out
+        watermarks_add(watermarks, reader.start, reader.start_size, reader.stop, reader.stop_size, reader.oldest_ts,
+                       reader.snapshot)
 
 
 cdef void read_cursor_free(ReadCursor *cursor) noexcept nogil:

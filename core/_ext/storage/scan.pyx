@@ -20,11 +20,13 @@ from .engine cimport Engine
 from .gaps cimport Dead, gaps_add, gaps_new
 from .guard cimport guard_enter, guard_exit
 from .keys cimport Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, key_free
-from .merge cimport ReadCursor, merge_cursor, read_cursor_free, read_cursor_new, read_cursor_next
+from .merge cimport (ReadCursor, merge_cursor, read_cursor_add_watermark, read_cursor_free, read_cursor_new,
+                     read_cursor_next)
 from .platform cimport load_ptr, load_u64
 from .status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, fail, raise_status
 from .values cimport ValuePointer, value_log_read
 from .view cimport View, view_release, view_retain, view_source_limit, view_sources, view_tombstones
+from .watermarks cimport watermarks_find
 
 cdef enum:
     SCAN_FIRST_ROWS = 24
@@ -135,6 +137,8 @@ cdef class Scan:
             moved = read_cursor_next(self.cursor)
             if moved <= 0:
                 self.state = 1
+                if moved == 0 and self.own == NULL:          # uncommitted writes may hide old rows
+                    read_cursor_add_watermark(self.cursor, &self.engine.watermarks)
                 return moved
             status = self.append_row()
             if status < 0:
@@ -254,6 +258,10 @@ cdef int scan_sources(Scan scan, Cursor *extra, const RangeTombstone *hidden, si
     cdef RangeTombstone *grown
     cdef size_t tombstone_count = 0
     cdef int count = 0, at = 0
+    cdef uint64_t watermark_ts = watermarks_find(&scan.engine.watermarks, start.data, start.size, stop.data, stop.size,
+                                                 snapshot)
+    if watermark_ts <= load_u64(&scan.engine.gc_floor_ts):   # read after the view: it covers the view's compactions
+        watermark_ts = 0
     if sources == NULL:
         if extra != NULL:
             extra.free(extra)
@@ -261,7 +269,7 @@ cdef int scan_sources(Scan scan, Cursor *extra, const RangeTombstone *hidden, si
     if extra != NULL:
         sources[0] = extra
         at = 1
-    count = view_sources(scan.view, start.data, start.size, stop.data, stop.size, SCAN_CACHED_BLOCKS,
+    count = view_sources(scan.view, start.data, start.size, stop.data, stop.size, watermark_ts, SCAN_CACHED_BLOCKS,
                          0 if small else SCAN_READAHEAD_BYTES, sources + at)
     if count >= 0 and view_tombstones(scan.view, &scan.tombstones, &tombstone_count) < 0:
         count = NO_MEMORY
@@ -286,6 +294,7 @@ cdef int scan_sources(Scan scan, Cursor *extra, const RangeTombstone *hidden, si
                                   stop.data, stop.size, reverse)
     if scan.cursor == NULL:
         return fail(NO_MEMORY, "scan", NULL, <uint64_t> NO_OFFSET)
+    scan.cursor.watermark_ts = watermark_ts
     if at == 0 and hidden_count == 0:
         scan.cursor.dead.gaps = scan.engine.gaps
     return 0

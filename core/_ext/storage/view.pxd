@@ -54,8 +54,9 @@ cdef int view_changed_range(View *view, const char *start, size_t start_size, co
                             uint64_t since) noexcept nogil
 # Number of sources a merge over [start, stop) needs at most, and the cursors themselves.
 # Fills `out` (room for view_source_limit cursors) and returns how many, or a status (out then is empty).
+# Sources with no version from `oldest_ts` on are left out.
 cdef size_t view_source_limit(View *view) noexcept nogil
 cdef int view_sources(View *view, const char *start, size_t start_size, const char *stop, size_t stop_size,
-                      uint32_t fill_cache, size_t readahead_bytes, Cursor **out) noexcept nogil
+                      uint64_t oldest_ts, uint32_t fill_cache, size_t readahead_bytes, Cursor **out) noexcept nogil
 # Tombstones of tables and memtables in one array the caller frees (keys borrowed from the view).
 cdef int view_tombstones(View *view, RangeTombstone **out, size_t *count) noexcept nogil

@@ -407,7 +407,8 @@ cdef int _add_source(Cursor *cursor, Cursor **out, size_t *count) noexcept nogil
 
 
 cdef int _level_source(Level *level, const char *start, size_t start_size, const char *stop, size_t stop_size,
-                       uint32_t fill_cache, size_t readahead_bytes, Cursor **out, size_t *count) noexcept nogil:
+                       uint64_t oldest_ts, uint32_t fill_cache, size_t readahead_bytes, Cursor **out,
+                       size_t *count) noexcept nogil:
     """One cursor over the tables of the level that meet the range."""
     cdef uint32_t first = 0, last = level.count
     if start != NULL:
@@ -417,13 +418,15 @@ cdef int _level_source(Level *level, const char *start, size_t start_size, const
         if last < level.count and compare_keys(level.tables[last].smallest, level.tables[last].smallest_size,
                                                stop, stop_size) < 0:
             last += 1
+    while first < last and level.tables[first].max_ts < oldest_ts:
+        first += 1
     if first == last:
         return 0
     return _add_source(tables_cursor(level.tables + first, last - first, fill_cache, readahead_bytes), out, count)
 
 
 cdef int view_sources(View *view, const char *start, size_t start_size, const char *stop, size_t stop_size,
-                      uint32_t fill_cache, size_t readahead_bytes, Cursor **out) noexcept nogil:
+                      uint64_t oldest_ts, uint32_t fill_cache, size_t readahead_bytes, Cursor **out) noexcept nogil:
     cdef Partition *place
     cdef Level single
     cdef size_t count = 0
@@ -431,17 +434,17 @@ cdef int view_sources(View *view, const char *start, size_t start_size, const ch
     for i in range(view.partition_count):
         place = &view.partitions[i]
         for j in range(place.memtable_count):
-            if place.memtables[j].entry_count:
+            if place.memtables[j].entry_count and relaxed_u64(&place.memtables[j].max_ts) >= oldest_ts:
                 if _add_source(memtable_cursor(place.memtables[j]), out, &count) < 0:
                     return NO_MEMORY
         for j in range(place.level0_count):
             single.count = 1
             single.tables = &place.level0[j]
-            if _level_source(&single, start, start_size, stop, stop_size, fill_cache, readahead_bytes,
+            if _level_source(&single, start, start_size, stop, stop_size, oldest_ts, fill_cache, readahead_bytes,
                              out, &count) < 0:
                 return NO_MEMORY
         for j in range(place.level_count):
-            if _level_source(&place.levels[j], start, start_size, stop, stop_size, fill_cache, readahead_bytes,
+            if _level_source(&place.levels[j], start, start_size, stop, stop_size, oldest_ts, fill_cache, readahead_bytes,
                              out, &count) < 0:
                 return NO_MEMORY
     return <int> count
