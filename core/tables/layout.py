@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.rows.row_format import RowFormat
 from phantomdb.core._ext.rows.row_reader import (
     FROM_KEY, FROM_NOTHING, FROM_RECORD, FROM_ROW_KEY, FROM_WHOLE_RECORD, RowReader,
@@ -23,7 +24,7 @@ from phantomdb.core.catalog.objects import (
     FLEXIBLE_FIELDS, FLEXIBLE_KEY, ROW_ID, Column, IndexState, Table,
 )
 from phantomdb.core.query.plan import ROW_KEY, ROW_RECORD, FieldSource, Source
-from phantomdb.core.query.rows.evaluate import EvaluationContext, Evaluator, compile_expression
+from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
 from phantomdb.core.query.values.field_values import field_reader
 from phantomdb.core.tables.expiry import Expiry
 from phantomdb.core.tables.index_layout import ByteRange, IndexLayout, OrderedKeys, Row, picker

@@ -19,13 +19,14 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any, Protocol
 
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.storage.background import visible_ts
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import DatabaseClosed, FeedLost, PhantomError, SnapshotTooOld
 from phantomdb.core.query.errors import QueryError
-from phantomdb.core.query.rows.evaluate import EvaluationContext, Evaluator, compile_expression
+from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
 from phantomdb.core.storage.feed import WAIT_MS, Batch, Change, open_feed
 from phantomdb.core.tables.changes import RowBatch, RowChange, RowDecoder, watch_rows
 from phantomdb.core.tables.index_layout import Row, picker

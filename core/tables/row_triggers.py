@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple, Protocol
 
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
-from phantomdb.core.query.rows.evaluate import EvaluationContext, Evaluator, compile_expression
+from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
 
 Row = tuple[Any, ...]
 _NO_CONTEXT = EvaluationContext()    # expressions in a definition have no parameters or subqueries

@@ -17,6 +17,7 @@ from collections.abc import Callable, Container, Iterable
 from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.core._ext.rows.document_rows import DocumentRows
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog import constraints as catalog_constraints
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, id_prefix, id_range, statistics_key
@@ -36,7 +37,7 @@ from phantomdb.core.catalog.work import (
     ValidateNotNull,
 )
 from phantomdb.core.query.errors import UniqueViolation
-from phantomdb.core.query.rows.evaluate import EvaluationContext, compile_expression
+from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.constraints import Outgoing
 from phantomdb.core.tables.documents import document_index

@@ -11,13 +11,14 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, Column, StoredExpression, Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported, InvalidObjectDefinition
 from phantomdb.core.query.functions.registry import Volatility, overloads, resolve
 from phantomdb.core.query.planning.rewrite import walk
-from phantomdb.core.query.rows.evaluate import EvaluationContext, compile_expression, is_immutable_cast
+from phantomdb.core.query.rows.evaluate import compile_expression, is_immutable_cast
 from phantomdb.core.values import ANY, Kind, Type, Value
 from phantomdb.frontends.sql.clauses import Clause
 from phantomdb.frontends.sql.expressions import ExpressionBinder

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.query import context
 from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.rows.evaluate import EvaluationContext, compile_expression
+from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.tables.rows import utc_now
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql.names import Names

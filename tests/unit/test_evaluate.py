@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from phantomdb.core._ext.rows.row_expressions import Arithmetic
+from phantomdb.core._ext.rows.row_expressions import Arithmetic, EvaluationContext
 from phantomdb.core.query.errors import (
     CardinalityViolation, DivisionByZero, FeatureNotSupported, InvalidTextRepresentation, QueryError,
     StatementTooComplex,
@@ -21,7 +21,7 @@ from phantomdb.core.query.plan import (
     Values,
 )
 from phantomdb.core.query.rows import evaluate
-from phantomdb.core.query.rows.evaluate import EvaluationContext, compile_expression
+from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.values import BOOL, DOUBLE, INT, NUMERIC, TEXT, Kind, Type, char
 
 UNKNOWN = Literal(BOOL, None)

@@ -29,10 +29,21 @@ class Constant(RowExpression):
     constant: Any
     def __init__(self, constant: Any) -> None: ...
 
-class ParameterValue(RowExpression):
-    """Number `index` of what `context.parameters` is when it is asked for."""
+class EvaluationContext:
+    """The surroundings of compiled expressions: the parameters, a cache of values that depend on them, the hook for
+    subqueries, and the RowTransaction of a run."""
 
-    def __init__(self, context: Any, index: int) -> None: ...
+    parameters: Sequence[Any]
+    subquery: Callable[[Any, Any], Callable[[Sequence[Any]], Iterable[Sequence[Any]]]] | None
+    rows: Any
+    kept: dict[Any, Any]
+    def __init__(self, parameters: Sequence[Any] = (), subquery: Callable[[Any, Any], Any] | None = None,
+                 rows: Any = None) -> None: ...
+
+class ParameterValue(RowExpression):
+    """The current value of parameter number `index`."""
+
+    def __init__(self, context: EvaluationContext, index: int) -> None: ...
 
 class ParameterResult(RowExpression):
     """`expression`, which depends on parameters alone: computed when it is first asked for, and kept in

@@ -107,6 +107,14 @@ cdef bint none_is_false(tuple tests, object row) except -1:
 
 # -------------------------------------------------------------------- leaves
 
+cdef inline object item_at(object values, Py_ssize_t position):
+    if type(values) is list and position < PyList_GET_SIZE(values):
+        return <object> PyList_GET_ITEM(values, position)
+    if type(values) is tuple and position < PyTuple_GET_SIZE(values):
+        return <object> PyTuple_GET_ITEM(values, position)
+    return values[position]
+
+
 @cython.final
 cdef class ColumnValue(RowExpression):
     """What stands at `position`."""
@@ -115,11 +123,7 @@ cdef class ColumnValue(RowExpression):
         self.position = position
 
     cdef object value(self, object row):
-        if type(row) is list and self.position < PyList_GET_SIZE(row):
-            return <object> PyList_GET_ITEM(row, self.position)
-        if type(row) is tuple and self.position < PyTuple_GET_SIZE(row):
-            return <object> PyTuple_GET_ITEM(row, self.position)
-        return row[self.position]
+        return item_at(row, self.position)
 
 
 @cython.final
@@ -134,17 +138,32 @@ cdef class Constant(RowExpression):
 
 
 @cython.final
-cdef class ParameterValue(RowExpression):
-    """Number `index` of what `context.parameters` is when it is asked for."""
+cdef class EvaluationContext:
+    """The surroundings of compiled expressions. `parameters` may change between runs; `kept`, which caches values that
+    depend on them, must then be cleared. `rows`: the RowTransaction in which the row executor runs.
 
-    cdef object context
+    `subquery(node, positions of the outer columns)` is called once for each subquery, while the expression is compiled.
+    It returns a function from the outer row to the subquery's rows."""
+
+    cdef public object parameters, subquery, rows
+    cdef readonly dict kept
+
+    def __init__(self, parameters=(), subquery=None, rows=None):
+        self.parameters, self.subquery, self.rows, self.kept = parameters, subquery, rows, {}
+
+
+@cython.final
+cdef class ParameterValue(RowExpression):
+    """The current value of parameter number `index`."""
+
+    cdef EvaluationContext context
     cdef Py_ssize_t index
 
-    def __init__(self, context, Py_ssize_t index):
+    def __init__(self, EvaluationContext context not None, Py_ssize_t index):
         self.context, self.index = context, index
 
     cdef object value(self, object row):
-        return self.context.parameters[self.index]
+        return item_at(self.context.parameters, self.index)
 
 
 @cython.final
@@ -152,10 +171,10 @@ cdef class ParameterResult(RowExpression):
     """`expression`, which depends on parameters alone: computed when it is first asked for, and kept in
     `context.kept`."""
 
-    cdef object context
+    cdef EvaluationContext context
     cdef RowExpression expression
 
-    def __init__(self, context, RowExpression expression not None):
+    def __init__(self, EvaluationContext context not None, RowExpression expression not None):
         self.context, self.expression = context, expression
 
     cdef object value(self, object row):

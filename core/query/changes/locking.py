@@ -15,12 +15,13 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import replace
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import LockNotAvailable
-from phantomdb.core.query.rows.evaluate import EvaluationContext, compile_expression
+from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.result import Result, result_of
 from phantomdb.core.roles import Role

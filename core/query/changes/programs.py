@@ -19,13 +19,15 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass, replace
-from phantomdb.core._ext.rows.row_expressions import ColumnValue, Constant, RowExpression, computed_rows
+from phantomdb.core._ext.rows.row_expressions import (
+    ColumnValue, Constant, EvaluationContext, RowExpression, computed_rows,
+)
 from phantomdb.core._ext.rows.row_writer import RowDelete, RowUpdate
 from phantomdb.core.query import plan
 from phantomdb.core.query.planning.facts import CONTEXT as SURROUNDINGS
 from phantomdb.core.query.planning.facts import SUBQUERY, facts
 from phantomdb.core.query.planning.rewrite import columns_of, outputs, substitute, transform, walk
-from phantomdb.core.query.rows.evaluate import EvaluationContext, compile_expression
+from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.tables.constraints import parent_index
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.values import BYTES

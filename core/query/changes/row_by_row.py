@@ -8,11 +8,12 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import CardinalityViolation, FeatureNotSupported
 from phantomdb.core.query.planning.rewrite import outputs, references
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.rows.evaluate import EvaluationContext, compile_expression
+from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.tables.rows import DEFAULT
 
 if TYPE_CHECKING:

@@ -15,12 +15,13 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from phantomdb.core._ext.dataclass import fields, is_dataclass
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported, QueryError
 from phantomdb.core.query.functions import registry
 from phantomdb.core.query.planning.optimizer import conjunction, conjuncts, push_conditions
 from phantomdb.core.query.planning.rewrite import columns_of, substitute, walk
-from phantomdb.core.query.rows.evaluate import EvaluationContext, compile_expression, is_immutable_cast
+from phantomdb.core.query.rows.evaluate import compile_expression, is_immutable_cast
 from phantomdb.core.values import Kind, Type, Value
 
 # Kinds whose equal values are also equal, and have the same hash, in Python.

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.rows.row_expressions import RowExpression
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_operators import TooManyRows
 from phantomdb.core.query import context as statement_context
 from phantomdb.core.query import plan
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
     from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.query.rows.evaluate import EvaluationContext
 
 FEWEST_ROWS = 5000                       # smaller tables are read row by row
 START_COST = 1500.0                      # in units of a row read in key order

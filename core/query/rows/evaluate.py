@@ -14,13 +14,12 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, Protocol
+from typing import Any
 
-from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core._ext.rows.row_expressions import (
     Arithmetic, BetweenTest, CaseValue, Coalesce, ColumnValue, Comparison, Connective, Constant, DistinctTest,
-    FloatComparison, FunctionValue, Membership, Negation, NullTest, ParameterResult, ParameterValue, RowExpression,
-    RowFunction, SetMembership,
+    EvaluationContext, FloatComparison, FunctionValue, Membership, Negation, NullTest, ParameterResult, ParameterValue,
+    RowExpression, RowFunction, SetMembership,
 )
 from phantomdb.core.query.errors import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.query.functions import registry
@@ -39,25 +38,6 @@ MAX_CHAIN = 10_000                   # operators in a chain; each uses some of t
 
 Row = Sequence[Value]
 Evaluator = Callable[[Row], Any]
-
-
-class SubqueryHook(Protocol):
-    """Prepares a subquery. `columns`: positions of the outer columns in the outer row. Returns a function of that row
-    that yields the subquery's rows, each with the values of its outputs. Called once, while the expression is
-    compiled."""
-
-    def __call__(self, subquery: Subquery, columns: Mapping[int, int]) -> Callable[[Row], Iterable[Row]]: ...
-
-
-@dataclass(slots=True)
-class EvaluationContext:
-    """The surroundings of compiled expressions. `parameters` may change between runs; `kept`, which caches values that
-    depend on them, must then be cleared. `rows`: the RowTransaction in which the row executor runs."""
-
-    parameters: Sequence[Value] = ()
-    subquery: SubqueryHook | None = None
-    rows: Any = None
-    kept: dict[Any, Any] = field(default_factory=dict)
 
 
 def compile_expression(expression: Expression, columns: Mapping[int, int], context: EvaluationContext) -> RowExpression:

@@ -18,7 +18,7 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.row_collectors import DistinctRows, SortRows
-from phantomdb.core._ext.rows.row_expressions import RowExpression
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_operators import ComputeRows, FilterRows, LimitRows, Operator, RowProgram, ValuesRows
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query import plan
@@ -27,7 +27,6 @@ from phantomdb.core.query.planning.facts import RECORD, SUBQUERY, VOLATILE, fact
 from phantomdb.core.query.planning.optimizer import conjuncts, push_into
 from phantomdb.core.query.planning.rewrite import reading_names
 from phantomdb.core.query.rows.common import CommonTables
-from phantomdb.core.query.rows.evaluate import EvaluationContext
 from phantomdb.core.query.rows.parts import (
     ROW_COST, SKIP_COST, SORT_COST, Assembly, Detail, NodeSummary, NotForRows, PhysicalNode, Preference,
 )

@@ -14,12 +14,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass, field
-from phantomdb.core._ext.rows.row_expressions import RowExpression
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_operators import SubqueryRows
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported
-from phantomdb.core.query.rows.evaluate import EvaluationContext, compile_expression
+from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.query.values.ordering import compared_by
 
 if TYPE_CHECKING:

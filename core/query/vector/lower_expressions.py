@@ -12,8 +12,9 @@ from functools import lru_cache
 from typing import Any, Protocol, cast
 
 from phantomdb.core._ext.dataclass import dataclass, field
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.query.errors import FeatureNotSupported, QueryError, StatementTooComplex
-from phantomdb.core.query.rows.evaluate import MAX_CHAIN, EvaluationContext, compile_expression
+from phantomdb.core.query.rows.evaluate import MAX_CHAIN, compile_expression
 from phantomdb.core.query.planning.facts import FIELD, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.functions import registry
 from phantomdb.core.query.functions.forms import once

@@ -13,12 +13,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.query import context, plan
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import QueryError, UndefinedTable
 from phantomdb.core.query.planning.access import Access, choose
 from phantomdb.core.query.planning.optimizer import conjunction
-from phantomdb.core.query.rows.evaluate import EvaluationContext, compile_expression
+from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.query.vector.table_reading import read_scan
 from phantomdb.core.tables.index_layout import ByteRange
 from phantomdb.core.tables.layout import TableLayout
