@@ -91,11 +91,11 @@ class LiveQuery(Subscription[Any]):
             self._result.subscribers.add(self)
 
     @property
-    def _names(self) -> tuple[str, ...]:
+    def names(self) -> tuple[str, ...]:
         return self._result.names
 
     @property
-    def _types(self) -> tuple[Type, ...]:
+    def types(self) -> tuple[Type, ...]:
         return self._result.types
 
     def _take(self) -> Any:

@@ -37,7 +37,7 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
     if kind == "live":
         query = session.frontend("sql").live(*arguments)
         stream = Stream(query.next, query.close, _live_update,
-                        [list(query._names), [type_to_wire(type_) for type_ in query._types]])
+                        [list(query.names), [type_to_wire(type_) for type_ in query.types]])
         stream.is_over = lambda: query.is_closed
         return stream
     if kind == "changes":
