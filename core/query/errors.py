@@ -278,10 +278,6 @@ class InvalidWidthBucketArgument(QueryError):
     code, sqlstate = "invalid_width_bucket_argument", "2201G"
 
 
-class InvalidPrecedingOrFollowingSize(QueryError):
-    code, sqlstate, advice = "invalid_preceding_or_following_size", "22013", "frame offset must not be negative"
-
-
 class InvalidArgumentForNtile(QueryError):
     code, sqlstate, advice = "invalid_argument_for_ntile", "22014", "argument of ntile must be greater than zero"
 
@@ -341,6 +337,10 @@ class BitStringLengthMismatch(QueryError):
 
 class InvalidParameterValue(QueryError):
     code, sqlstate = "invalid_parameter_value", "22023"
+
+
+class InvalidPrecedingOrFollowingSize(InvalidParameterValue):
+    code, sqlstate, advice = "invalid_preceding_or_following_size", "22013", "frame offset must not be negative"
 
 
 class InvalidLimit(InvalidParameterValue):
