@@ -91,6 +91,8 @@ lint: build-tested
 	@echo "== import-linter"; $(BIN)/lint-imports
 	@echo "== tidy, stubs";   $(BIN)/pytest -q tests/test_tidy.py tests/test_stubs.py
 
+# Random cases are the same in every run; test-long draws new ones.
+test-fast: export HYPOTHESIS_PROFILE ?= ci
 test-fast: build-tested
 	@echo "== tests, fast tier: threads"
 	@$(BIN)/pytest -q tests/concurrency

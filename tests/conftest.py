@@ -14,7 +14,7 @@ sys.dont_write_bytecode = False
 import pytest  # noqa: E402
 from hypothesis import HealthCheck, settings  # noqa: E402
 
-# Timings never decide a test: a slow machine is not a bug. CI draws the same examples every time; a developer's runs
+# Timings never decide a test: a slow machine is not a bug. `make test` draws the same examples every time; other runs
 # draw new ones and keep what failed in .hypothesis.
 _relaxed = [HealthCheck.too_slow, HealthCheck.function_scoped_fixture]
 settings.register_profile("default", deadline=None, suppress_health_check=_relaxed)

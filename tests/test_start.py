@@ -36,7 +36,7 @@ STATEMENT = {
     "core.catalog": "catalog codec constraints definition dependencies maps names objects sequences storage work",
     "core.query": """
         builder cancellation context engine errors execution fast functions live plan planning query_executor result
-        rows session session_services session_state values vector""",
+        rows session session_routines session_services session_state values vector""",
     "core.query.fast": "plans prepared queries statements",
     "core.query.functions": "fields forms index numbers numbers_special numeric_scales quoting registry system zones",
     "core.query.planning": "facts optimizer rewrite",

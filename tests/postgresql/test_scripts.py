@@ -29,15 +29,16 @@ def complaint(expected: Answer | Refusal, found: Answer | Refusal, is_ordered: b
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.stem)
 def test_script(postgresql: PostgresServer, path: Path) -> None:
-    judge, wrong = judge_of(postgresql.connect()), []
-    judge.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public; SET statement_timeout = '20s'")
-    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
+    wrong = []
+    # closed whatever fails: an open transaction would keep the next script waiting
+    with judge_of(postgresql.connect()) as judge, phantomdb.open(
+            "/db", file_system=MemoryFileSystem(), durability="none") as db:
+        judge.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public; SET statement_timeout = '20s'")
         session = SqlSession(db.session())
         for statement in re.split(r";\s*\n", path.read_text("utf-8")):
             if statement.strip():
                 expected, found = theirs(judge, statement), ours(session, statement)
                 if what := complaint(expected, found, "order by" in statement.lower()):
                     wrong.append(f"{what}: {statement}\n  PostgreSQL: {expected}\n  PhantomDB:  {found}"[:1500])
-    judge.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
-    judge.close()
+        judge.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
     assert not wrong, "\n".join(wrong[:10])

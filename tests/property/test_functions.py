@@ -401,6 +401,8 @@ def test_casts_agree(source: Type, target: Type, is_explicit: bool, vector: Vect
     @settings(max_examples=EXAMPLES, deadline=None, database=None)
     @given(st.lists(st.tuples(values_of(source)), min_size=1, max_size=ROWS_MAX))
     def run(rows: list[tuple[Any, ...]]) -> None:
+        if source.kind is Kind.DECIMAL and source.precision is None:     # DuckDB keeps no trailing zeros of these
+            rows = [(None if value is None else Decimal(f"{value.normalize():f}"),) for value, in rows]
         with vector.functions.statement(NOW) as statement, context.use(NOW):
             sql = statement.cast(column_of(0, source), source, target, is_explicit)
             expected = compute(casts.caster(source, target, is_explicit), rows, is_strict=True)

@@ -227,8 +227,9 @@ class Generator:
                     txn.sql(f"DELETE FROM {table} WHERE id = ?", (found,))
             if "update" in verbs:
                 run(txn, [found for found, in txn.sql(its, (own,))])
-            if "connect" in verbs:
-                txn.sql(f"UPDATE {table} SET {column} = ? WHERE id = ?", (own, key))
+            if "connect" in verbs and not txn.sql(
+                    f"UPDATE {table} SET {column} = ? WHERE id = ?", (own, key)).row_count:
+                raise QueryError                             # the row has just been deleted
             if "insert" in verbs:
                 txn.sql(f"INSERT INTO {table} (id, {column}, n) VALUES (?, ?, 7)", (90 + key, own))
         return f"{{{', '.join(f'{verb}: {texts[verb]}' for verb in sorted(verbs))}}}", None, follow
@@ -293,7 +294,8 @@ def test_updates_with_relations_are_the_sql_they_stand_for(db: phantomdb.Databas
         if response.errors:
             if "cannot be connected to" in response.errors[0]["message"]:            # SQL: the last one has it
                 reject()
-            assert response.errors[0]["extensions"]["sqlstate"][:2] == "23", (operation, response.errors)
+            assert response.errors[0]["message"].endswith("and 0 pass") or (
+                response.errors[0]["extensions"].get("sqlstate", "")[:2] == "23"), (operation, response.errors)
             raise QueryError
 
     assert outcome(by_graphql) == outcome(lambda txn: run(txn, [key])), operation

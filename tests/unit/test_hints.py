@@ -30,7 +30,7 @@ class Color(enum.Enum):
     ("SELECT * FROM sqlite_master", "information_schema.tables"), ("SELECT * FROM item WHERE id IN ?", "IN (?)"),
     ("SELECT * FROM item WHERE id::text = \"cup\"", "single quotes"),
     ("SELECT * FROM item WHERE id IN ()", "= ANY (?)"), ("SELECT now() + INTERVAL 1 DAY", "INTERVAL '1 day'"),
-    ("SELECT 'O'Brien' FROM item", "written twice"), ("DELETE item WHERE id = 1", "DELETE FROM"),
+    ("SELECT 'O'Brien' FROM item", "within a text twice"), ("DELETE item WHERE id = 1", "DELETE FROM"),
     ("CREATE TABLE a (b longtext)", "has text"), ("CREATE TABLE a (b intger)", '"integer"'),
     ("SELECT i.idd FROM item i", '"id"'), ("INSERT INTO item (idd) VALUES (1)", '"id"'),
     ("SELECT year(now())", "extract("),

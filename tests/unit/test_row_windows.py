@@ -70,6 +70,6 @@ def test_which_executor(sql: SqlSession) -> None:
 
     assert "Executor: rows" in executor("ORDER BY id") and "->  Window" not in executor("ORDER BY id").split("\n")[0]
     for window in ("ORDER BY k RANGE 1 PRECEDING", "ORDER BY k ROWS UNBOUNDED PRECEDING EXCLUDE TIES"):
-        assert "Executor: vector" in executor(window)
+        assert "Executor: rows" in executor(window)          # for so few rows, whatever the frame
     with pytest.raises(InvalidParameterValue):
         sql.execute("SELECT sum(k) OVER (ORDER BY id ROWS ? PRECEDING) FROM t", (-1,))
