@@ -13,7 +13,9 @@ than is stored (core/tables/temporary.py).
 """
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Iterable, Sequence
+from itertools import repeat
 from typing import TypeVar
 
 from phantomdb.core.catalog.maps import PersistentMap
@@ -261,11 +263,10 @@ class Catalog:
         after._names, after._users = self._names, self._users
         names, old_names = _names_of(item), _names_of(old)
         if names != old_names:
-            after._names = self._names.changed(old_names, ())
             for position, name in enumerate(names):
-                if name in after._names or name in names[:position]:
+                if self._names.get(name, number) != number or name in names[:position]:
                     _raise_duplicate(item, name)
-            after._names = after._names.changed((), ((name, number) for name in names))
+            after._names = self._names.changed(old_names, zip(names, repeat(number)))
         used, old_used = _used_by(item), _used_by(old)
         if used != old_used:
             left = {of: self._users[of] - {number} for of in old_used - used}
@@ -277,9 +278,8 @@ class Catalog:
 
 def next_version(version: int) -> int:
     """The version of a catalog derived from one with `version`."""
-    from random import getrandbits                           # only changes need it
     count = (version >> VERSION_RANDOM_BITS) + 1
-    return count << VERSION_RANDOM_BITS | getrandbits(VERSION_RANDOM_BITS)
+    return count << VERSION_RANDOM_BITS | int.from_bytes(os.urandom(VERSION_RANDOM_BITS // 8))
 
 
 # -------------------------------------------------------------------- what the maps are made of

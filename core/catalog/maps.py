@@ -17,6 +17,7 @@ V = TypeVar("V")
 D = TypeVar("D")
 
 BUCKET_COUNT = 256                   # a power of two
+_BUCKETS = tuple(range(BUCKET_COUNT))
 
 
 class PersistentMap(Mapping[K, V]):
@@ -69,8 +70,8 @@ class PersistentMap(Mapping[K, V]):
 
     def differences(self, before: PersistentMap[K, V]) -> Iterator[K]:
         """The keys under which the two maps do not hold the same object."""
-        pairs = zip(self._buckets, before._buckets, strict=True)
-        for ours, theirs in compress(pairs, map(is_not, self._buckets, before._buckets)):
+        for bucket in compress(_BUCKETS, map(is_not, self._buckets, before._buckets)):
+            ours, theirs = self._buckets[bucket], before._buckets[bucket]
             for key in ours.keys() | theirs.keys():
                 if ours.get(key) is not theirs.get(key):
                     yield key

@@ -6,8 +6,7 @@ A thread of another library does not inherit it: vector/functions.py hands it on
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Sequence
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -123,10 +122,16 @@ def current() -> StatementContext:
     return StatementContext() if context is None else context
 
 
-@contextmanager
-def use(context: StatementContext) -> Iterator[None]:
-    token = _current.set(context)
-    try:
-        yield
-    finally:
-        _current.reset(token)
+class use:                               # noqa: N801 - as contextlib's own; a class costs a third of a generator
+    """Makes `context` the current one inside a `with` block."""
+
+    __slots__ = ("_context", "_token")
+
+    def __init__(self, context: StatementContext) -> None:
+        self._context = context
+
+    def __enter__(self) -> None:
+        self._token = _current.set(self._context)
+
+    def __exit__(self, *_: object) -> None:
+        _current.reset(self._token)

@@ -10,8 +10,7 @@ nothing of executors.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
-from functools import partial
+from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.dataclass import dataclass
@@ -93,16 +92,12 @@ class Session(SessionState):
         inner._temporary, inner._later, inner.depth = self._temporary, self._later, self.depth + 1
         inner.sequence_values, inner.advisory_holder = self.sequence_values, self.advisory_holder
         inner.within, inner.is_read_only = self.cancellation or self.within, self.is_read_only
-        rows.routines = inner.routines(rows)
+        rows.routines = SessionRoutines(inner, rows)
         return inner
-
-    def routines(self, rows: RowTransaction) -> SessionRoutines:
-        """What runs the blocks of triggers and functions inside of its statements."""
-        return SessionRoutines(rows, partial(self.inside, rows), self.frontend)
 
     def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         rows = super().rows_of(transaction)
-        rows.routines = self.routines(rows)
+        rows.routines = SessionRoutines(self, rows)
         return rows
 
     # ---------------------------------------------------------------- transactions
@@ -347,17 +342,13 @@ class Session(SessionState):
                 self.build(later)
                 return result
 
-    @contextmanager
-    def _context(self, rows: RowTransaction) -> Iterator[None]:
-        """now(), current_user and the like, for the time of a statement."""
-        context = statement_context.StatementContext(
+    def _context(self, rows: RowTransaction) -> AbstractContextManager[None]:
+        """now(), current_user and the like, for the duration of a statement."""
+        return statement_context.use(statement_context.StatementContext(
             now=rows.now, timezone=self.settings.get("timezone", "UTC"), user=self.user, database=self.name,
             search_path=self.search_path, configuration=self.configuration, sequences=SessionSequences(self, rows),
-            locks=SessionLocks(self, rows), routines=self.routines(rows), catalog=rows.catalog,
-            cancellation=self.cancellation,
-            measure=self.engine.figures.size_of)
-        with statement_context.use(context):
-            yield
+            locks=SessionLocks(self, rows), routines=SessionRoutines(self, rows), catalog=rows.catalog,
+            cancellation=self.cancellation, measure=self.engine.figures.size_of))
 
     def execute(self, statement: plan.Statement, parameters: Sequence[Any] = (), tag: str = "",
                 used: Iterable[int] = (), version: int | None = None) -> Result:
@@ -418,12 +409,18 @@ class Session(SessionState):
         """Changes the catalog inside the transaction of `rows` and does the work on rows that follows from it. What it
         reads for that is validated at any isolation. InsufficientPrivilege: the session's role is below `least`, and
         other objects than its temporary ones change."""
+        _ = self.engine.upkeep                               # it runs from the first definition on
+        change = apply(rows.catalog)
+        if change.work:
+            return self._define_with_work(rows, change, least)
+        self._set_catalog(rows, change.catalog, least)
+        return change
+
+    def _define_with_work(self, rows: RowTransaction, change: Change, least: Role) -> Change:
         from phantomdb.core.catalog.keys import id_range
         from phantomdb.core.catalog.work import EndAtCommit
         from phantomdb.core.tables import work as row_work
         from phantomdb.core.tables.rows import cover_validated
-        _ = self.engine.upkeep                               # it runs from the first definition on
-        change = apply(rows.catalog)
         if rows.transaction.isolation != "serializable":
             for table in {item.table for item in change.work if hasattr(item, "table")}:
                 cover_validated(rows.space, *id_range(table))

@@ -1,13 +1,14 @@
-"""What runs statements inside of a statement: the blocks of triggers and functions, for which SQL has its frontend.
+"""Runs statements inside a statement: the blocks of triggers and functions, which the SQL frontend interprets.
 
-They run in a session of their own, which has the transaction, the rights and the names of the one around it.
+They run in a session of their own, which shares the transaction, the role and the search path of the outer one.
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from threading import get_ident
 from typing import TYPE_CHECKING, Any
+from weakref import ref
 
 from phantomdb.core.query.errors import FeatureNotSupported, ReadOnlyTransaction
 
@@ -18,22 +19,24 @@ if TYPE_CHECKING:
 
 
 class SessionRoutines:
-    """Of a session, for one transaction. `inner`: makes the session for what runs inside; `frontend`: that of the
-    session itself, by name."""
+    """Runs routines for one session and one transaction. `rows` refers to this object, so the references back are weak:
+    in a cycle, a forgotten transaction would keep its snapshot and locks until the garbage collector runs."""
 
-    def __init__(self, rows: RowTransaction, inner: Callable[[], Any], frontend: Callable[[str], Any]) -> None:
-        self._rows, self._inner, self._frontend = rows, inner, frontend
+    def __init__(self, session: Any, rows: RowTransaction) -> None:
+        self._session, self._rows = ref(session), ref(rows)
         self._thread = get_ident()
 
     @contextmanager
     def _inside(self) -> Iterator[Any]:
-        """The inner session, whose triggers and functions are inside of that one."""
-        session = self._inner()
+        """The inner session. While it runs, further triggers and functions are nested in it."""
+        outer, rows = self._session(), self._rows()
+        assert outer is not None and rows is not None        # one of their statements is running
+        before, session = rows.routines, outer.inside(rows)
         try:
             yield session
         finally:
-            self._rows.routines = self
-            self._frontend("sql").notices += session.frontend("sql").notices
+            rows.routines = before
+            outer.frontend("sql").notices += session.frontend("sql").notices
 
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Row | None:
         """The row that the trigger's function returns; None: NULL."""

@@ -73,8 +73,8 @@ class RowTransaction:
     `catalog`: what the transaction sees; assign it again after the transaction changes it.
     """
 
-    __slots__ = ("_clock", "_now", "_pending", "catalog", "catalog_space", "fenced", "layouts", "routines",
-                 "sequences", "space", "transaction")
+    __slots__ = ("__weakref__", "_clock", "_now", "_pending", "catalog", "catalog_space", "fenced", "layouts",
+                 "routines", "sequences", "space", "transaction")
 
     def __init__(self, transaction: KeyTransaction, catalog: Catalog, layouts: LayoutCache,
                  sequences: SequenceStore, clock: Callable[[], datetime.datetime] = utc_now) -> None:

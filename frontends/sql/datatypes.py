@@ -42,8 +42,7 @@ _KNOWN_TO_POSTGRESQL = frozenset("""
 
 def name_of_type(type_name: Node) -> str:
     """The name without pg_catalog, which may qualify PostgreSQL's own types."""
-    names = names_of(type_name["names"])
-    return ".".join(names[1:] if names[0] == "pg_catalog" else names)
+    return ".".join(names_of(type_name["names"])).removeprefix("pg_catalog.")
 
 
 def type_named(name: str) -> Type | None:
@@ -68,6 +67,8 @@ def type_of(type_name: Node, names: Names | None = None) -> Type:
 
 def _element(type_name: Node, names: Names | None) -> Type:
     name, position = name_of_type(type_name), type_name.get("location")
+    if "typmods" not in type_name and name in _BY_NAME and name != "bit":
+        return _BY_NAME[name]
     modifiers = modifiers_of(type_name)
     if name == "interval" and last_field(modifiers, position) != "second":
         raise FeatureNotSupported("interval with only some fields; all have months to microseconds", position=position)

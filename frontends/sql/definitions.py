@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import partial
+from itertools import filterfalse, islice
 
 from phantomdb.core.catalog import alteration, constraints
 from phantomdb.core.catalog import definition as d
@@ -68,7 +69,7 @@ class DefinitionBinder:
         """Raises SyntaxFailure, FeatureNotSupported and the errors of unknown names. The steps raise what is wrong with
         the definition itself."""
         kind, node = part(statement.node)
-        word = next((text.upper() for text, _, _ in statement.tokens[1:] if text.upper() not in _BETWEEN), "")
+        word = next(filterfalse(_BETWEEN.__contains__, map(str.upper, islice(statement.words(), 1, None))), "")
         tag = f"{statement.word} {'COLLECTION' if statement.is_collection else word}"
         if kind not in _BINDERS:
             why = ": users of a server have keys, each with a role" if "Role" in kind else ""
@@ -76,9 +77,8 @@ class DefinitionBinder:
         if statement.parameters and kind not in ("CreateTableAsStmt", "SelectStmt"):
             raise UndefinedParameter("a definition takes no parameters; write the value into the text")
         work = Work(self.queries, statement, tag)
-        for text, _, _ in statement.tokens:
-            # Names are truncated as in every statement. A character has at most four bytes.
-            if len(text) > MAX_NAME_BYTES // 4 and len(name := text.strip('"').encode()) > MAX_NAME_BYTES:
+        for text in statement.words(MAX_NAME_BYTES):         # the parser truncates them, as in every statement
+            if len(name := text.strip('"').encode()) > MAX_NAME_BYTES:
                 work.notice(f'identifier "{name.decode()}" will be truncated to '
                             f'"{name[:MAX_NAME_BYTES].decode(errors="ignore")}"')
         _BINDERS[kind](work, node)

@@ -136,7 +136,7 @@ def _add_column(work: Work, table: int, command: Node) -> list[_Ranked]:
         bound = bind_column(work, node, x.Columns.of(of))
         missing, is_constant = x.constant(bound.default) if bound.default is not None else (None, True)
         change = alteration.add_column(catalog, table, bound, missing, fill=not is_constant)
-        return filled.with_sequences(work.names_in(change.catalog), table, change)
+        return filled.with_sequences(work.names, table, change)
 
     def unless_there(rank: int, add: _Apply) -> _Ranked:
         return rank, lambda catalog: Change(catalog) if was_there else add(catalog)
@@ -170,7 +170,7 @@ def _default(work: Work, table: int, command: Node) -> list[_Ranked]:
         of = catalog.table(table)
         written = Written.behind_word(work.statement, command["def"])
         bound = x.default(work.queries, written, column_of(of, name).type, name, x.Columns.of(of))
-        return filled.with_sequences(work.names_in(catalog), table,
+        return filled.with_sequences(work.names, table,
                                      Change(alteration.set_default(catalog, table, name, bound)))
 
     return [(_CONSTRAINT, apply)]

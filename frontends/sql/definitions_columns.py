@@ -45,11 +45,11 @@ def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
     FeatureNotSupported, UndefinedObject: no such type; and all errors of definitions_expressions.py."""
     only(work, node, "colname", "typeName", "collClause", "constraints")
     name, position = node["colname"], node.get("location")
-    collation = node.get("collClause", {})
-    check_collation(collation.get("collname", []), collation.get("location"))
+    if collation := node.get("collClause", {}):
+        check_collation(collation["collname"], collation.get("location"))
     constraints = [item["Constraint"] for item in node.get("constraints", ())]
-    stops = {location for item in (collation, *constraints) if (location := item.get("location")) is not None}
-    type_, nullable = type_of(node["typeName"], work.names), set[bool]()
+    type_ = type_of(node["typeName"], work.names)
+    nullable: set[bool] = set()
     values: dict[str, Any] = {"sequence": SequenceDefinition()} if is_serial(node["typeName"]) else {}
     for item in constraints:
         kind = item["contype"]
@@ -63,6 +63,7 @@ def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
             raise SyntaxFailure(f'multiple default values specified for column "{name}"',
                                 position=item.get("location"), column=name)
         if kind == "CONSTR_DEFAULT":
+            stops = {other["location"] for other in (collation, *constraints) if "location" in other}
             written = Written.behind_word(work.statement, item["raw_expr"], stops)
             values["default"] = x.default(work.queries, written, type_, name, columns)
         elif kind == "CONSTR_GENERATED":

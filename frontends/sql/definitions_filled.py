@@ -83,8 +83,11 @@ def drop_filling(work: Work, table: int, command: Node) -> _Apply:
 
 def with_sequences(names: Names, table: int, change: Change) -> Change:
     """DEFAULT nextval('name') ties a column to the sequence as serial does: the sequence may be renamed, and DROP
-    SEQUENCE knows which column uses it. `names`: of the catalog after the change."""
+    SEQUENCE knows which column uses it."""
     of = change.catalog.table(table)
+    if all(column.default is None for column in of.columns):
+        return change
+    names = Names(change.catalog, names.database.name, names.search_path)
     columns = tuple([column if (sequence := _sequence_of(names, column)) is None
                      else replace(column, default=None, sequence=sequence) for column in of.columns])
     return change if columns == of.columns else change._replace(

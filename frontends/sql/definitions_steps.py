@@ -68,15 +68,13 @@ class Work:
     """One definition while it is bound."""
 
     def __init__(self, queries: QueryBinder, statement: Statement, tag: str) -> None:
-        self.queries, self.statement = queries, statement
+        self.queries, self.statement, self.names = queries, statement, queries.names
         self.definition = Definition(tag)
 
-    @property
-    def names(self) -> Names:
-        return self.queries.names
-
     def names_in(self, catalog: Catalog) -> Names:
-        """The same names in a catalog that has changed."""
+        """The same names in a catalog that may have changed."""
+        if catalog is self.names.catalog:
+            return self.names
         return Names(catalog, self.names.database.name, self.names.search_path)
 
     def add(self, apply: Callable[[Catalog], Change]) -> None:

@@ -145,7 +145,7 @@ def _create(work: Work, catalog: Catalog, schema: int, name: str, elements: list
     for index in definition.indexes:
         added = create_index(catalog, change.created, index)
         catalog = set_index_state(added.catalog, change.created, added.created, IndexState.PUBLIC)
-    return with_sequences(work.names_in(catalog), change.created, change._replace(catalog=catalog))
+    return with_sequences(work.names, change.created, Change(catalog, change.work, change.created))
 
 
 def _source(names: Names, element: Node) -> Table:

@@ -40,7 +40,10 @@ class ExpressionBinder:
         self.queries, self.scope, self.clause = queries, scope, clause
         self.builder: Builder = queries.builder
         self.windows = windows or {}
-        self.rows = RowBinder(self)
+
+    @property
+    def rows(self) -> RowBinder:
+        return RowBinder(self)
 
     def within(self, clause: Clause) -> ExpressionBinder:
         return ExpressionBinder(self.queries, self.scope, clause, self.windows)
@@ -346,10 +349,11 @@ class ExpressionBinder:
         kind, query = body["subLinkType"], body["subselect"]
         if "lockingClause" in query["SelectStmt"] and "operName" not in body:
             if kind == "EXPR_SUBLINK":
-                return self.queries.steps.value(query, is_array=False)
+                return self.queries.steps.value(self.queries, query, is_array=False)
             if kind == "ANY_SUBLINK" and parts_of(body["testexpr"]) is None:
                 return self.builder.call("= any", [
-                    self.bind(body["testexpr"]), self.queries.steps.value(query, is_array=True)], body.get("location"))
+                    self.bind(body["testexpr"]), self.queries.steps.value(self.queries, query, is_array=True)],
+                    body.get("location"))
         if kind in ("ANY_SUBLINK", "ALL_SUBLINK"):
             operator = names_of(body["operName"])[-1] if "operName" in body else "="
             return self.rows.subquery_comparison(_LIKES.get(operator, operator), kind[:3].lower(), body["testexpr"],

@@ -25,8 +25,8 @@ MAX_PARAMETERS = 65_535
 MARK = "\x01"
 
 # What may need editing; most statements have nothing of it and go to the parser as they are.
-_OURS = re.compile(rb"[?$]|:[^:]|\bAS\s+OF\b|\bENFORCED\b|\bCOLLECTION\b|\bSNAPSHOT\b|"
-                   rb"\bDATABASE\s+IF\s+NOT\b", re.IGNORECASE)
+# It is matched against the text in upper case, and each branch begins with a literal: both make the search quick.
+_OURS = re.compile(rb"\?|\$|:[^:]|AS\s+OF\b|ENFORCED\b|COLLECTION\b|SNAPSHOT\b|DATABASE\s+IF\s+NOT\b")
 _DEFINITION = re.compile(rb"CREATE|ALTER", re.IGNORECASE)
 _OPERATORS_WITH_QUESTION_MARK = (b"?", b"?|", b"?&", b"@?")
 # Words after which a value begins. After any other word, `?` is an operator of jsonb and `:` belongs to a slice.
@@ -53,7 +53,7 @@ class ParserText:
 def without_ours(text: str) -> ParserText:
     """SyntaxFailure and UndefinedParameter, whose position is a byte of the user's text."""
     data = text.encode()
-    if _OURS.search(data) is None and not (b"." in data and _DEFINITION.match(data)):
+    if _OURS.search(data.upper()) is None and not (b"." in data and _DEFINITION.match(data)):
         return ParserText(text)
     return _Editor(data, sql_text.tokens(text)).run()
 

@@ -13,7 +13,8 @@ from phantomdb.core.query.errors import (
     DuplicateAlias, FeatureNotSupported, InvalidColumnReference, UndefinedColumn, UndefinedFunction, UndefinedTable,
 )
 from phantomdb.core.query.functions.registry import FunctionKind
-from phantomdb.core.query.planning.rewrite import transform
+from phantomdb.core.query.planning.facts import facts
+from phantomdb.core.query.planning.rewrite import outputs, transform
 from phantomdb.core.values import BIGINT, BYTES, DOUBLE, Kind
 from phantomdb.frontends.sql import clauses as c
 from phantomdb.frontends.sql import collections, record_sets
@@ -103,7 +104,12 @@ class FromBinder:
         scope = Scope(relations, self.outer, columns)
         if condition is not None:
             bound = ExpressionBinder(self.queries, scope, c.ON).condition(condition)
-        is_lateral = kind in (plan.JoinKind.CROSS, plan.JoinKind.INNER, plan.JoinKind.LEFT) and _may_look_left(node)
+        is_lateral = _may_look_left(node)
+        if is_lateral and kind not in (plan.JoinKind.CROSS, plan.JoinKind.INNER, plan.JoinKind.LEFT):
+            if not facts(right.plan).columns.isdisjoint([column.id for column in outputs(left.plan)]):
+                raise InvalidColumnReference("invalid reference to FROM-clause entry: the combining JOIN type must be "
+                                             "INNER or LEFT for a LATERAL reference", position=location_of(node))
+            is_lateral = False
         return FromItem(plan.Join(kind, left.plan, right.plan, bound, is_lateral), scope)
 
     def _using(self, left: FromItem, right: FromItem, kind: plan.JoinKind, names: list[str], node: Node
@@ -138,7 +144,7 @@ class FromBinder:
         if kind == "JoinExpr":
             return self._joined(body, before)
         if kind == "RangeSubselect" and is_step(body["subquery"]):
-            return self._rename(self._common(self.queries.steps.table(body["subquery"]), ""),
+            return self._rename(self._common(self.queries.steps.table(self.queries, body["subquery"]), ""),
                                 body.get("alias"))
         if kind == "RangeSubselect":
             outer = self.outer

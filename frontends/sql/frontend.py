@@ -97,7 +97,8 @@ class PlanCache:
         statements = self._texts.get(text)
         if statements is None:
             statements = parse.split(text)
-            if len(text) <= CACHED_CHARACTERS:
+            # Definitions seldom come twice, and the trees of a migration would push out those of queries.
+            if len(text) <= CACHED_CHARACTERS and not (statements and statements[0].word in _DEFINITIONS):
                 self._texts.put(text, statements)
         return statements
 
@@ -395,8 +396,7 @@ class SqlSession:
     def _define(self, statement: parse.Statement, parameters: Parameters) -> Result:
         """CREATE, ALTER, DROP, COMMENT, TRUNCATE: all steps in one transaction. The query of CREATE TABLE AS may have
         parameters."""
-        from phantomdb.frontends.sql import definitions_steps as steps
-        from phantomdb.frontends.sql.definitions import DefinitionBinder
+        from phantomdb.frontends.sql.definitions import ChangeCatalog, Clear, DefinitionBinder, Fill, Restart
 
         mismatches: Counter[tuple[str, ...]] = Counter()
         types, names_given = _types_given(parameters) if statement.parameters else ((), ())
@@ -413,18 +413,18 @@ class SqlSession:
             definition = DefinitionBinder(queries).bind(statement)
             queries.require_moments_used()
             created, count = 0, -1
-            for step in definition.steps:
-                match step:
-                    case steps.ChangeCatalog():
+            while definition.steps:
+                match step := definition.steps.pop(0):       # steps refer to their definition: no cycle may remain
+                    case ChangeCatalog():
                         created = self.session.define(rows, step.apply).created
-                    case steps.Fill():
+                    case Fill():
                         insert = step.insert(rows.catalog, created)
                         values = _values(statement.parameters, parameters)
                         count = self.session.executor.execute(insert, rows, values, "").row_count
-                    case steps.Clear():
+                    case Clear():
                         for table in step.tables:
                             rows.clear(rows.layout(table))
-                    case steps.Restart():
+                    case Restart():
                         sequence = rows.catalog.sequence(step.sequence)
                         rows.sequences.set(sequence, sequence.start if step.value is None else step.value, False)
             self.notices += definition.notices

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_right
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import cached_property
 from typing import Any
@@ -32,6 +32,7 @@ from phantomdb.frontends.sql.hints import instead
 
 Node = dict[str, Any]
 
+_WORD = re.compile(r"[A-Za-z_]+")
 _SYSTEM_COLUMNS = re.compile(r"\b(ctid|xmax)\b", re.IGNORECASE)
 MAX_TEXT_CHARACTERS = 64 << 20
 
@@ -55,7 +56,7 @@ def text_of(node: Node) -> str:
 
 def names_of(nodes: list[Node]) -> list[str]:
     """The parts of a dotted name, which is a list of String nodes; `*` at its end is "*"."""
-    return [text_of(node) if "String" in node else "*" for node in nodes]
+    return [node["String"].get("sval", "") if "String" in node else "*" for node in nodes]
 
 
 def location_of(node: Any) -> int | None:
@@ -84,11 +85,9 @@ class Statement:
     text: str
     start: int = 0
 
-    @cached_property
-    def word(self) -> str:
-        """The first word, in upper case; "" if a parenthesis comes first."""
-        match = re.match(r"[A-Za-z_]*", self.text)
-        return match[0].upper() if match else ""
+    def __post_init__(self) -> None:
+        match = _WORD.match(self.text)
+        self.word = match[0].upper() if match else ""        # the first one; "" if a parenthesis comes first
 
     @cached_property
     def _parsed(self) -> ParserText:
@@ -166,9 +165,13 @@ class Statement:
         """Whether the constraint at `location` is enforced; NOT ENFORCED turns that off."""
         return location not in self._parsed.not_enforced
 
-    @cached_property
+    @property
     def as_of(self) -> dict[int, Node]:
         """The moments of AS OF SYSTEM TIME, by the locations of the tables' names. SyntaxFailure."""
+        return self._moments if self._parsed.as_of else {}
+
+    @cached_property
+    def _moments(self) -> dict[int, Node]:
         return {location: self._expression(start, text) for location, (start, text) in self._parsed.as_of.items()}
 
     def _expression(self, start: int, text: bytes) -> Node:
@@ -194,6 +197,12 @@ class Statement:
         shown = (sql_text.WORD, sql_text.NAME, sql_text.MARK, sql_text.OPERATOR)
         return [(data[start:stop].decode() if kind in shown else "", start, stop)
                 for kind, start, stop in sql_text.tokens(self._parsed.text)]
+
+    def words(self, longer_than: int = 0) -> Iterator[str]:
+        """The words and quoted names of the parser's text, as far as they are needed; `longer_than`: in bytes."""
+        data = self._parsed.text.encode()
+        return (data[start:stop].decode() for kind, start, stop in sql_text.tokens(self._parsed.text)
+                if stop - start > longer_than and kind in (sql_text.WORD, sql_text.NAME))
 
     def position(self, location: int | None) -> int | None:
         """The position that a location in the parser's text has in the whole text: characters from 1."""

@@ -52,7 +52,7 @@ class QueryBinder:
     def __init__(self, builder: Builder, names: Names, as_of: dict[int, Node] | None = None, *,
                  may_have_steps: bool = False) -> None:
         self.builder, self.names = builder, names
-        self.steps = StepBinder(self, are_allowed=may_have_steps)
+        self.steps = StepBinder(are_allowed=may_have_steps)
         self.as_of = dict(as_of or {})
         self.past: dict[int, Names] = {}                     # by the locations of AS OF: names at that moment
         self.common: list[dict[str, CommonTable]] = []       # WITH, innermost last
@@ -157,7 +157,7 @@ class QueryBinder:
                 table, shown = self._recursive_table(number, name, names, query["SelectStmt"], outer, body)
             else:
                 if is_step(query):
-                    number, own, types = self.steps.table(query)
+                    number, own, types = self.steps.table(self, query)
                     self.common.append({name: (number, self._named_columns(names, own, position), types)})
                     continue
                 bound = self.bind(query, outer)

@@ -22,8 +22,8 @@ def is_step(query: Node) -> bool:
 class StepBinder:
     """Binds the steps of one statement. A definition may have none."""
 
-    def __init__(self, queries: QueryBinder, *, are_allowed: bool) -> None:
-        self.queries, self._are_allowed = queries, are_allowed
+    def __init__(self, *, are_allowed: bool) -> None:
+        self._are_allowed = are_allowed
         self.steps: list[plan.Step] = []
 
     def _require(self, node: Node) -> None:
@@ -31,32 +31,32 @@ class StepBinder:
             raise FeatureNotSupported("a change of rows or FOR UPDATE inside of a query here",
                                       position=location_of(node))
 
-    def table(self, node: Node) -> CommonTable:
+    def table(self, queries: QueryBinder, node: Node) -> CommonTable:
         """Adds a step in WITH or FROM, whose rows become a table."""
         self._require(node)
         statement: plan.Query | plan.Change
         names, columns = tuple[str, ...](), tuple[plan.Column, ...]()
         if "SelectStmt" in node:
-            statement = self.queries.settled(self.queries.bind(node, may_lock=True))
+            statement = queries.settled(queries.bind(node, may_lock=True))
             names, columns = statement.names, statement.columns
         else:
             from phantomdb.frontends.sql.changes import ChangeBinder
-            statement = ChangeBinder(self.queries).bind(node)
+            statement = ChangeBinder(queries).bind(node)
             returning = None if isinstance(statement, plan.Merge) else statement.returning
             if returning is not None:
                 names, columns = returning.names, tuple(item.column for item in returning.items)
-        number = self.queries.new_table()
+        number = queries.new_table()
         self.steps.append(plan.Step(statement, columns, number))
         return number, names, tuple(column.type for column in columns)
 
-    def value(self, node: Node, *, is_array: bool) -> plan.Parameter:
+    def value(self, queries: QueryBinder, node: Node, *, is_array: bool) -> plan.Parameter:
         """Adds a step in an expression. Its value, or the array of its values, becomes one more parameter of the
         statement. """
         self._require(node)
-        query = self.queries.settled(self.queries.bind(node, may_lock=True))
+        query = queries.settled(queries.bind(node, may_lock=True))
         if len(query.columns) != 1:
             raise SyntaxFailure("subquery must return only one column", position=location_of(node))
-        type_, types = query.columns[0].type, self.queries.builder.parameter_types
+        type_, types = query.columns[0].type, queries.builder.parameter_types
         types.append(array(type_) if is_array else type_)
         self.steps.append(plan.Step(query, query.columns, parameter=len(types) - 1, is_array=is_array))
         return plan.Parameter(types[-1], len(types) - 1)

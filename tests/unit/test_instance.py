@@ -17,6 +17,7 @@ from pathlib import Path
 import phantomdb
 import pytest
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument
+from phantomdb.core.tables.rows import RowTransaction
 
 OTHER_PROGRAM = "import sys, phantomdb; phantomdb.open(sys.argv[1]).close()"
 
@@ -186,6 +187,21 @@ def test_a_forgotten_transaction_lets_go_of_its_locks(tmp_path: Path) -> None:
             work()
             db.sql("SET lock_timeout = 1000")
             assert db.sql("SELECT state FROM job WHERE id = 1 FOR UPDATE").fetchall() == [("new",)]
+        finally:
+            gc.enable()
+
+
+@pytest.mark.parametrize("text", ["CREATE TABLE other (id integer)", "SELECT state, count(*) FROM job GROUP BY state",
+                                  "UPDATE job SET state = now()::text"])
+def test_a_statement_leaves_no_transaction_to_the_garbage_collector(text: str) -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE job (id integer PRIMARY KEY, state text)")
+        gc.collect()
+        gc.disable()
+        try:
+            before = sum(type(item) is RowTransaction for item in gc.get_objects())
+            db.sql(text)
+            assert sum(type(item) is RowTransaction for item in gc.get_objects()) <= before
         finally:
             gc.enable()
 

@@ -68,3 +68,8 @@ select g from w where n is not null except all select g from w where id < 10 ord
 select g, v from w where n is not null intersect select g, v from w where id < 10 order by 1, 2;
 select g, v from w where n is not null intersect all select g, v from w where id > 10 order by 1, 2;
 select v from w where n is not null except select g from w order by 1;
+select * from (values (1), (2)) a (i) full join lateral (select a.i) b (j) on i = j order by 1;
+select * from (values (1), (2)) a (i) right join generate_series(1, a.i) b (j) on i = j order by 1;
+select * from (values (1), (2)) a (i) full join lateral (select 2) b (j) on i = j order by 1;
+select (select count(*) from (values (1), (2)) a (i) right join generate_series(1, o.n) b (j) on i = j)
+  from (values (1), (3)) o (n) order by 1;
