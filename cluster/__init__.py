@@ -1,5 +1,5 @@
 """Cluster: replicas of one store that agree by Raft.
 
-`log` says what consensus needs of a log, `members` who belongs to a group. The package imports `phantomdb.core`, never
-a frontend.
+`log` defines the log interface that consensus needs, `members` the membership of a group. The package imports
+`phantomdb.core`, never a frontend.
 """

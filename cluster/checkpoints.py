@@ -1,9 +1,8 @@
-"""A checkpoint on its way to a replica that lags behind the leader's log, or is new.
+"""Transfers a checkpoint to a replica that is new or lags behind the leader's log.
 
-The receiver asks and the sender only answers, so that a sender remembers nothing: pieces are asked for by checkpoint,
-file and offset, a few at a time, at the receiver's pace. What has arrived stays when a connection or the receiver's
-process ends, and the next Fetch goes on behind it. Consensus has no part in it (raft.py): the leader says "you are
-behind", and sees later that the follower is not any more.
+The receiver pulls, so the sender keeps no state: the receiver requests pieces by checkpoint, file and offset, a few at
+a time. Received data survives the end of a connection or of the receiver's process, and the next Fetch resumes after
+it. Consensus (raft.py) takes no part: the leader says "you are behind", and later sees that the follower has caught up.
 """
 from __future__ import annotations
 
@@ -30,15 +29,15 @@ class File(Struct, frozen=True, array_like=True):
 
 
 class Checkpoint(Struct, frozen=True, array_like=True):
-    """Files that together are the store as of one entry. They never change."""
+    """Immutable files that together hold the store as of one entry."""
 
-    key: FileName                    # no other checkpoint of any replica has it
-    section: Section                 # what the log says up to there; `last` is the entry
+    key: FileName                    # unique among the checkpoints of all replicas
+    section: Section                 # the log's last section; its `last` is that entry
     files: Annotated[tuple[File, ...], Meta(max_length=FILES_MAX)]
 
 
 class Request(Struct, frozen=True, array_like=True, tag=1):
-    """A piece of a file; without a key the description of a checkpoint."""
+    """Requests a piece of a file or, without a key, the description of a checkpoint."""
 
     sender: Number
     to: Number
@@ -60,7 +59,7 @@ class Piece(Struct, frozen=True, array_like=True, tag=3):
     key: str
     file: Number
     offset: Number
-    data: bytes | None               # None: the checkpoint is no longer there
+    data: bytes | None               # None: the checkpoint no longer exists
     checksum: Number = 0
 
 
@@ -73,17 +72,17 @@ class Source(Protocol):
     """A replica's own checkpoints."""
 
     def checkpoint(self) -> Checkpoint | None:
-        """A recent one; made now when there is none. None: not possible now."""
+        """A recent checkpoint, created if there is none. None: not available yet."""
 
     def read(self, key: str, file: int, offset: int, size: int) -> bytes | None:
-        """None: there is no such checkpoint any more. Each call keeps it for a while longer."""
+        """None: the checkpoint no longer exists. Each call extends its lifetime."""
 
 
 class Target(Protocol):
-    """Where a checkpoint arrives."""
+    """Stores an incoming checkpoint."""
 
     def begin(self, checkpoint: Checkpoint) -> list[int]:
-        """Make room, and drop what came of other checkpoints. Return how much of each file is there already."""
+        """Drop the files of other checkpoints. Return how many bytes of each file have already arrived."""
 
     def write(self, file: int, data: bytes) -> None:
         """Append to a file."""
@@ -98,8 +97,8 @@ def answer(request: Request, source: Source) -> Description | Piece | None:
 
 
 class Fetch:
-    """The receiver's side: asks for pieces in order, PIECES_ASKED ahead, and writes them in order. `source` is the
-    replica that said "behind"; when another one does, a new Fetch takes over."""
+    """The receiver's side: requests pieces in order, PIECES_ASKED ahead, and writes them in order. `source` is the
+    replica that said "behind"; when another replica says it, a new Fetch takes over."""
 
     def __init__(self, replica: int, source: int, target: Target, retry_s: float = 1.0,
                  piece_bytes: int = PIECE_BYTES) -> None:
@@ -109,14 +108,14 @@ class Fetch:
         self.piece_bytes = piece_bytes
         self.checkpoint: Checkpoint | None = None
         self.is_done = False
-        self._there: list[int] = []                          # bytes of each file
-        self._file = 0                                       # the first that is not complete
-        self._plan: Iterator[Request] = iter(())             # what to ask for next
+        self._there: list[int] = []                          # bytes received of each file
+        self._file = 0                                       # the first incomplete file
+        self._plan: Iterator[Request] = iter(())             # the requests to send next
         self._waiting = 0                                    # requests without an answer
-        self._moved = float("-inf")                          # when there was progress, or hope of some
+        self._moved = float("-inf")                          # time of the last progress or retry
 
     def tick(self, now: float) -> list[Request]:
-        """Ask again when answers stay away."""
+        """Repeat the requests that have timed out."""
         if self.is_done or now < self._moved + self.retry_s:
             return []
         self._moved = now
@@ -137,7 +136,7 @@ class Fetch:
         elif self.checkpoint is None or message.key != self.checkpoint.key:
             return []
         elif message.data is None:
-            self.checkpoint = None                           # begin again with what the sender has now
+            self.checkpoint = None                           # restart with the sender's current checkpoint
         elif self._is_next(message):
             self.target.write(message.file, message.data)
             self._there[message.file] += len(message.data)
@@ -151,7 +150,7 @@ class Fetch:
         return self.tick(now)
 
     def _is_next(self, piece: Piece) -> bool:
-        """Whether this is the first piece that is missing, and whole."""
+        """Whether this is the first missing piece, and undamaged."""
         assert self.checkpoint is not None and piece.data is not None
         there = self._there[self._file]
         size = min(self.piece_bytes, self.checkpoint.files[self._file].size - there)

@@ -1,4 +1,4 @@
-"""How long commits wait for a majority: one at a time is watched, so it costs the loop next to nothing."""
+"""Measures how long commits wait for a majority. Only one commit is timed at a time, so the cost is negligible."""
 from __future__ import annotations
 
 import time
@@ -7,17 +7,17 @@ BOUNDS_S = (0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1.0, 
 
 
 class CommitTimes:
-    """`counts`: so many took at most as long as the bound of BOUNDS_S; the last one has all others. For the loop's
-    thread; others may read."""
+    """A histogram: `counts` has a bucket for each bound in BOUNDS_S and a last one for longer waits. Only the loop's
+    thread writes; others may read."""
 
     def __init__(self) -> None:
         self.counts = [0] * (len(BOUNDS_S) + 1)
         self.sum_s = 0.0
-        self._watched = 0                                    # an entry; 0: none
+        self._watched = 0                                    # the entry being timed; 0: none
         self._since = 0.0
 
     def note(self, last: int, committed: int) -> None:
-        """While this node leads, after each turn: its newest entry, and the newest that a majority has."""
+        """Called after each turn while this node leads, with its newest entry and its newest committed entry."""
         if self._watched:
             if committed >= self._watched:
                 self._take(time.monotonic() - self._since)
@@ -26,7 +26,7 @@ class CommitTimes:
             self._watched, self._since = last, time.monotonic()
 
     def forget(self) -> None:
-        """It does not lead: nobody knows what becomes of the entry."""
+        """Called when the node does not lead: the fate of the timed entry is unknown."""
         self._watched = 0
 
     def _take(self, duration_s: float) -> None:

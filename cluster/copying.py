@@ -1,4 +1,4 @@
-"""Checkpoints that leave a node, and one that arrives, by a thread of their own: the loop must not wait for files."""
+"""Sends and receives checkpoints in a separate thread, because the loop must not wait for files."""
 from __future__ import annotations
 
 import logging
@@ -14,13 +14,13 @@ TICK_S = 0.2
 
 
 class Copying:
-    """`send` and `arrived` are called from this thread. After `arrived` nothing is fetched until `resume`.
-    `bytes_per_second`: of what is sent; 0 is no limit."""
+    """This thread calls `send` and `arrived`. After `arrived` nothing is fetched until `resume`. `bytes_per_second`
+    limits sending; 0 means no limit."""
 
     def __init__(self, replica: int, source: Source, target: Target, send: Callable[[CheckpointMessage], None],
                  arrived: Callable[[Checkpoint], None], bytes_per_second: int = 0) -> None:
         self.replica = replica
-        self.source, self.target = source, target            # the source may be exchanged
+        self.source, self.target = source, target            # the source may be replaced
         self._send, self._arrived = send, arrived
         self._bytes_per_second = bytes_per_second
         self._messages: SimpleQueue[CheckpointMessage | None] = SimpleQueue()
@@ -31,13 +31,13 @@ class Copying:
         self._messages.put(message)
 
     def fetch_from(self, leader: int) -> None:
-        """This leader says that the node is behind."""
+        """Called when this leader says that the node is behind."""
         fetch = self._fetch
         if fetch is None or (fetch.source != leader and not fetch.is_done):
             self._fetch = Fetch(self.replica, leader, self.target)
 
     def resume(self) -> None:
-        """The checkpoint that has arrived was put to use, or is not needed any more."""
+        """Called when the received checkpoint has been installed or is no longer needed."""
         self._fetch = None
 
     def stop(self) -> None:
@@ -55,7 +55,7 @@ class Copying:
             try:
                 self._work(message)
             except (PhantomError, OSError, ValueError) as error:     # a full disk, say; the leader will remind us
-                logging.getLogger("phantomdb.cluster").warning("a checkpoint does not get on: %s", error)
+                logging.getLogger("phantomdb.cluster").warning("the transfer of a checkpoint failed: %s", error)
                 self._fetch = None
 
     def _work(self, message: CheckpointMessage | None) -> None:

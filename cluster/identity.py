@@ -1,7 +1,7 @@
-"""Who a node is, and where it finds the others: the file NODE in its folder.
+"""A node's identity and the addresses of the others: the file NODE in its folder.
 
-A node is its folder, whatever its addresses: they may change, and the node tells the others. Of what two nodes know of
-a third one, the newer counts.
+The folder identifies a node. Its addresses may change, and the node then tells the others. When two nodes disagree
+about a third, the newer version wins.
 """
 from __future__ import annotations
 
@@ -19,26 +19,26 @@ from phantomdb.core.storage.store_files import as_file_system
 
 
 class Location(Struct, frozen=True):
-    """Where a replica is. Only its owner changes it, and counts `version` up."""
+    """The addresses of a replica. Only its owner changes them, and increments `version`."""
 
     replica: int
-    owner: str                           # random: two that have drawn one number are told apart
+    owner: str                           # random, to tell apart two nodes that drew the same number
     peer: str                            # host:port, for consensus
     client: str                          # host:port, for phantomdb.connect()
     http: str                            # a URL
     version: int = 1
-    format: int = 1                      # the newest one that it reads: members.py
+    format: int = 1                      # the newest format that it reads: members.py
 
 
 class Identity(Struct):
-    cluster: str                         # 16 bytes as hex, which only its nodes know
+    cluster: str                         # 16 bytes as hex, known only to its nodes
     replica: int
     owner: str
     locations: dict[int, Location] = field(default_factory=dict, name="places")
-    keys: tuple[str, str] | None = None  # of connections between nodes, public and secret; None: all on one machine
+    keys: tuple[str, str] | None = None  # public and secret key between nodes; None: all on one machine
 
     def learn(self, data: bytes) -> bool:
-        """What another node has packed; whether something was news."""
+        """Merge the locations that another node has packed; return whether anything changed."""
         before = dict(self.locations)
         for location in msgspec.msgpack.decode(data, type=list[Location]):
             known = self.locations.get(location.replica)
@@ -47,7 +47,7 @@ class Identity(Struct):
         return self.locations != before
 
     def move(self, peer: str, client: str, http: str) -> Location:
-        """Its own place from now on."""
+        """Set this node's own addresses."""
         known = self.locations.get(self.replica)
         version = 1 if known is None else known.version
         own = Location(self.replica, self.owner, peer, client, http, version, members.FORMAT)
@@ -57,7 +57,7 @@ class Identity(Struct):
         return own
 
     def write(self, directory: str) -> None:
-        """On disk when it returns, for its owner alone: it has secrets."""
+        """Write and sync the file. Only its owner may read it, because it holds secrets."""
         path = os.path.join(directory, NODE)
         with open(os.open(path + ".tmp", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
             file.write(msgspec.json.encode(self))
@@ -78,7 +78,8 @@ def packed(locations: Iterable[Location]) -> bytes:
 
 
 def read(directory: str) -> Identity | None:
-    """None: it is no node's folder. CorruptionError; InvalidArgument: the node has left its cluster."""
+    """None: this is not a node's folder. Raises CorruptionError, or InvalidArgument if the node has left its
+    cluster."""
     path = os.path.join(directory, NODE)
     try:
         with open(path, "rb") as file:
@@ -86,11 +87,11 @@ def read(directory: str) -> Identity | None:
     except FileNotFoundError:
         return None
     except msgspec.DecodeError as error:
-        raise CorruptionError(f"this does not say which node it is: {error}", path=path) from None
+        raise CorruptionError(f"the node's identity cannot be read: {error}", path=path) from None
     if os.path.exists(os.path.join(directory, CURRENT)):
         tree = Manifest.read(as_file_system(None), directory).tree
         if tree.log_start is None and tree.last_ts:
             raise InvalidArgument(
-                f"{directory} was opened without its cluster, and may have what the others have not. Remove its file "
-                f"{NODE} to go on with it alone; a new, empty folder can join the cluster")
+                f"{directory} was opened without its cluster, and may have data that the other nodes lack. Remove its "
+                f"file {NODE} to use it alone; a new, empty folder can join the cluster")
     return identity

@@ -1,4 +1,4 @@
-"""What a replica does and remembers while it leads. It begins with an election and ends with the term, or before."""
+"""The state and duties of a replica while it leads: from its election until the term ends or it steps down."""
 from __future__ import annotations
 
 from collections import deque
@@ -13,7 +13,7 @@ from phantomdb.cluster.rounds import LEASE_SHARE, Rounds
 if TYPE_CHECKING:
     from phantomdb.cluster.raft import Raft
 
-ENTRY_OVERHEAD_BYTES = 64            # what a message weighs in the window, beside its data
+ENTRY_OVERHEAD_BYTES = 64            # what a message counts in the window besides its data
 
 
 class ChangeRefused(Exception):
@@ -21,7 +21,7 @@ class ChangeRefused(Exception):
 
 
 class Leader:
-    """Raises LogFull when there is no room for its first entry: a full replica cannot lead."""
+    """Raises LogFull when there is no room for its first entry: a replica with a full disk cannot lead."""
 
     def __init__(self, raft: Raft, now: float) -> None:
         self.raft = raft
@@ -35,13 +35,13 @@ class Leader:
         self.syncing: deque[tuple[int, int]] = deque()       # (last entry, `written` with it)
         self.uncommitted: deque[tuple[int, int]] = deque()           # (last entry, `written` with it)
         self.committed_written = self.log.written
-        self.synced, self.hangs_s = self.log.synced, 0.0     # by its own disk, which has done nothing for so long
+        self.synced, self.hangs_s = self.log.synced, 0.0     # how long its own disk has made no progress
         self.ticked = now
-        self.heir = 0                                        # who is to take over
+        self.heir = 0                                        # the replica that is to take over
         self.heir_until = 0.0
         self.heir_told = False
-        # An entry of its own term comes first. When it is committed all before it are, and which these are is known
-        # only then: nothing is committed, read or changed earlier.
+        # An entry of its own term comes first. Only its commit proves that all earlier entries are committed, so until
+        # then the leader does not commit, serve reads or change members.
         self.first = self._mark(raft.members, now)
 
     # ---- the log ---------------------------------------------------------------------------------
@@ -88,18 +88,18 @@ class Leader:
         """Whether this replica may go on leading."""
         settings = self.raft.settings
         heard = self.raft.members.agreed(lambda replica: self._heard(replica, now))
-        # What this replica was held up for itself is none of its disk's time.
+        # Time for which this replica itself was stalled does not count against its disk.
         elapsed, self.ticked = min(now - self.ticked, settings.heartbeat_s), now
         synced = self.log.synced
         self.hangs_s = self.hangs_s + elapsed if synced == self.synced < self.log.written else 0.0
         self.synced = synced
         if self.hangs_s > settings.election_max_s:
-            self.bow_out()                                   # or the others would wait for this process, which is there
+            self.bow_out()                                   # or the others would wait for this live process
             return False
         return now - heard <= settings.election_max_s
 
     def _heard(self, replica: int, now: float) -> float:
-        """When there was a sign of life of it, be it only that its process is there."""
+        """When the replica last showed a sign of life; a connected process counts as one."""
         if replica == self.raft.replica:
             return now
         peer = self.peers[replica]
@@ -197,13 +197,13 @@ class Leader:
     # ---- members ---------------------------------------------------------------------------------
 
     def change(self, voters: tuple[int, ...], learners: tuple[int, ...], now: float, format_: int = 0) -> int:
-        """Begin a change of members, or of the format that they use; return the index that tells, once committed, that
-        it has begun."""
+        """Begin a change of members or of their format. Return the index whose commit confirms that the change has
+        begun."""
         members = self.raft.members
         if members.outgoing or self.raft.committed < max(self.trail.newest.index, self.first):
-            raise ChangeRefused("another change is under way, or this leader is new: ask again soon")
+            raise ChangeRefused("another change is under way, or this leader is new: try again soon")
         if not voters:
-            raise ChangeRefused("the last voter cannot go")
+            raise ChangeRefused("the last voter cannot be removed")
         for replica in {*voters, *learners} - {*members.all}:
             if members.is_gone(replica):
                 raise ChangeRefused(f"{replica} was another replica's number: take one above {members.newest_id}")
@@ -239,7 +239,7 @@ class Leader:
     def transfer(self, heir: int, now: float) -> None:
         heir = heir or self._best()
         if heir not in self.raft.members.voters or heir == self.raft.replica:
-            raise ChangeRefused(f"replica {heir} is no other voter")
+            raise ChangeRefused(f"replica {heir} is not one of the other voters")
         if now - self._heard(heir, now) > self.raft.settings.election_max_s:
             raise ChangeRefused(f"replica {heir} does not answer")
         self.heir, self.heir_told = heir, False
@@ -252,7 +252,7 @@ class Leader:
         elif not self.heir_told and peer.match >= self.trail.newest.last:
             self.heir_told = True
             self.heir_until = now + self.raft.settings.election_min_s
-            # Those who vote for the heir do not wait until this lease has run out.
+            # The heir's voters do not wait for this lease to expire.
             self.rounds.give_up_lease()
             self.raft.send(TakeOver(self.raft.replica, self.heir, self.raft.term))
 
@@ -260,6 +260,6 @@ class Leader:
         self.raft.send(TakeOver(self.raft.replica, self._best(), self.raft.term))
 
     def _best(self) -> int:
-        """The other voter that has most and was heard of last; 0: there is none."""
+        """The other voter with the longest log, then the most recent answer; 0: there is none."""
         others = [peer for replica, peer in self.peers.items() if replica in self.raft.members.voters]
         return max(others, key=lambda peer: (peer.match, peer.answered)).replica if others else 0

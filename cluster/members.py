@@ -1,8 +1,7 @@
-"""Who belongs to a group, and what a majority of it is.
+"""The members of a group, and what counts as a majority.
 
-A replica is named by a number that is never used again: a machine that lost its disk returns under a new one, since
-the old one may have voted. Whoever wants to join draws a number above `newest_id`, keeps it in its own folder, and
-then asks.
+A replica's number is never reused: a machine that lost its disk returns under a new one, since the old one may have
+voted. A node that wants to join draws a number above `newest_id`, stores it in its folder, and then asks.
 
 Voters change by joint consensus only: while `outgoing` is not empty, a decision needs a majority of the new voters
 and a majority of the outgoing ones.
@@ -17,28 +16,28 @@ from msgspec import Struct
 N = TypeVar("N", int, float)
 
 MEMBERS_MAX = 64                     # voters, outgoing and learners together
-FORMAT = 1                           # the newest one that this version reads: of what nodes write for each other
+FORMAT = 1                           # the newest format of data between nodes that this version reads
 
 
 class Members(Struct, frozen=True, array_like=True):
     """The replicas of a group. Stored in marks of the log and sent: new fields come last and have a default.
 
-    Without voters it is what a new replica starts with, that waits for a leader to write to it."""
+    A new replica starts without voters and waits for a leader to write to it."""
 
     voters: tuple[int, ...] = ()
-    learners: tuple[int, ...] = ()   # take all entries, count in no majority
-    outgoing: tuple[int, ...] = ()   # the voters before, while a change is under way
-    newest_id: int = 0               # the highest number that was ever a member's
-    format: int = 1                  # the newest one that all read; nobody writes another before
+    learners: tuple[int, ...] = ()   # receive all entries, but do not count for a majority
+    outgoing: tuple[int, ...] = ()   # the previous voters, while a change is under way
+    newest_id: int = 0               # the highest number that any member has had
+    format: int = 1                  # the newest format that all members read; no member writes a newer one
 
     def __post_init__(self) -> None:
         everybody = self.all
         if len(everybody) > MEMBERS_MAX or (everybody and not self.voters):
             raise ValueError(f"a group has at least one voter and at most {MEMBERS_MAX} members")
         if everybody and (everybody[0] < 1 or everybody[-1] > self.newest_id):
-            raise ValueError("a replica's number stands between 1 and newest_id")
+            raise ValueError("a replica's number must be between 1 and newest_id")
         if any(len(set(ids)) < len(ids) for ids in (self.voters, self.outgoing, self.learners)):
-            raise ValueError("a replica stands twice in one list")
+            raise ValueError("a replica appears twice in one list")
         if not set(self.learners).isdisjoint(self.voters + self.outgoing):
             raise ValueError("a learner does not vote")
 
@@ -48,11 +47,11 @@ class Members(Struct, frozen=True, array_like=True):
 
     @property
     def voting(self) -> tuple[int, ...]:
-        """Whoever is asked for a vote."""
+        """The replicas that are asked for a vote."""
         return tuple(sorted({*self.voters, *self.outgoing}))
 
     def is_gone(self, replica: int) -> bool:
-        """Whether this number was a member's and can never be one's again."""
+        """Whether this number belonged to a member that was removed, and so can never be used again."""
         return (replica <= self.newest_id and replica not in self.voters and replica not in self.learners
                 and replica not in self.outgoing)
 

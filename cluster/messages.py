@@ -1,8 +1,8 @@
-"""What replicas say to each other.
+"""The messages between replicas.
 
-Messages may be lost, repeated, late and out of order; each is whole in itself. `encode` and `decode` are MessagePack
-arrays that begin with the message's number, and `decode` believes nothing: types, ranges and members are checked.
-New fields come last and have a default, so that neighbouring versions understand each other.
+Messages may be lost, repeated, delayed and reordered, so each is self-contained. They are encoded as MessagePack arrays
+that begin with the message's tag, and `decode` checks types, ranges and members. New fields come last and have a
+default, so that neighbouring versions understand each other.
 """
 from __future__ import annotations
 
@@ -14,21 +14,21 @@ from msgspec import Meta, Struct
 from phantomdb.cluster.log import Section
 
 Number = Annotated[int, Meta(ge=0, le=(1 << 63) - 1)]
-TERMS_MAX = 64                       # of a log's end that a Refusal tells
+TERMS_MAX = 64                       # how many of a log's newest terms a Refusal lists
 
 
 class Message(Struct, frozen=True, array_like=True):
-    """Terms are those of the sender, but for a trial's: there it is the term that the candidate would begin."""
+    """`term` is the sender's, except in a trial, where it is the term that the candidate would begin."""
 
     sender: Number
-    to: Number                       # a replica, not a machine: what was meant for its former life is dropped
+    to: Number                       # a replica, not a machine: messages for the machine's former replica are dropped
     term: Number
 
 
 class VoteRequest(Message, frozen=True, array_like=True, tag=1):
     last: Number                     # the candidate's newest entry
     last_term: Number
-    trial: bool = False              # only a question: would you? (pre-vote)
+    trial: bool = False              # pre-vote: only asks whether the vote would be granted
     handed: bool = False             # the leader itself has asked the candidate to take over
 
 
@@ -47,8 +47,8 @@ class HeartbeatReply(Message, frozen=True, array_like=True, tag=4):
 
 
 class Append(Message, frozen=True, array_like=True, tag=5):
-    """Entries behind `after`: perhaps a mark, then data of the same section. With neither it asks: do you have
-    `after`?"""
+    """Entries that follow `after`: perhaps a mark, then data of the same section. With neither, it asks whether the
+    follower has `after`."""
 
     after: Number
     after_term: Number
@@ -59,12 +59,12 @@ class Append(Message, frozen=True, array_like=True, tag=5):
 
 
 class AppendReply(Message, frozen=True, array_like=True, tag=6):
-    last: Number                     # up to here the follower's log is the leader's, and on disk
+    last: Number                     # the follower's log matches the leader's up to here, and is on disk
 
 
 class Refusal(Message, frozen=True, array_like=True, tag=7):
-    """The follower does not have `after`. From the last entry it has of each term, newest first, the leader knows where
-    the two logs part: of the newest term that both have, they share all that both have."""
+    """The follower does not have `after`. `terms` lists its last entry of each term, newest first. From that the leader
+    finds where the logs diverge: they agree up to the earlier of their ends in the newest common term."""
 
     after: Number
     terms: Annotated[tuple[tuple[Number, Number], ...], Meta(max_length=TERMS_MAX)]
@@ -85,7 +85,7 @@ class Gone(Message, frozen=True, array_like=True, tag=10):
 
 
 class ReadRequest(Message, frozen=True, array_like=True, tag=11):
-    """From which entry on does a follower's state hold all that was committed before this question?"""
+    """Asks which entry a follower must apply to see all that was committed before this request."""
 
     number: Number
 

@@ -1,11 +1,11 @@
-"""A replica at work: Raft, the engine's log and the network, driven by one thread, and a second one for the disk.
+"""A running replica: one thread drives Raft, the engine's log and the network, and a second one syncs the disk.
 
     commits of any thread --eventfd--+                          +--> messages, one frame for each node
     messages ----------ZeroMQ--------+--> step, tick, turn -----+--> what is committed becomes visible
     the disk has synced --eventfd----+                          +--> a sync, when something was written
 
-The loop never waits for the disk, so heartbeats do not either. Only when a checkpoint replaces the database does it
-stand still: this node is far behind the others then, and nobody counts on it.
+The loop never waits for the disk, so heartbeats do not either. It only pauses while a checkpoint replaces the database,
+and then this node is far behind and no other relies on it.
 """
 from __future__ import annotations
 
@@ -36,8 +36,8 @@ from phantomdb.core.storage.store import LocalStore
 
 T = TypeVar("T")
 TICK_S = 0.05
-HELD_UP_S = 5.0                      # for which a node is waited for whose process answers: a long query has the GIL
-ANSWER_S = 0.5                       # a leader tells by then how far a follower has to read
+HELD_UP_S = 5.0                      # how long to wait for a silent but connected node: a long query may hold its GIL
+ANSWER_S = 0.5                       # how long a follower waits for the leader's read index
 
 
 def begin_group(log: StoreLog, replica: int) -> None:
@@ -48,10 +48,10 @@ def begin_group(log: StoreLog, replica: int) -> None:
 
 
 class Node:
-    """Works from start() to stop(). When consensus or the disk fails it ends by itself, and `failure` says why.
+    """Runs from start() to stop(). When consensus or the disk fails it stops by itself, and `failure` says why.
 
-    `replace` is called from the loop's thread when the database has to give way to another node's: close it, have the
-    arrival install itself over the closed store, open it again, and return its store."""
+    The loop's thread calls `replace` when a checkpoint has to replace the database. It must close the database, call
+    install() with the closed store, reopen the database, and return the new store."""
 
     def __init__(self, replica: int, log: StoreLog, transport: Transport,
                  replace: Callable[[IncomingCheckpoint], LocalStore], settings: Settings | None = None) -> None:
@@ -65,14 +65,14 @@ class Node:
         self._calls: deque[Callable[[], object]] = deque()                   # from other threads
         self._reads: dict[int, Future[None]] = {}
         self._ready: list[tuple[int, Future[None]]] = []                     # reads, and the entry they wait for
-        self._read_number = int.from_bytes(os.urandom(7), "little")          # far from those of its other lives
+        self._read_number = int.from_bytes(os.urandom(7), "little")         # random, so that a restart reuses no number
         self._visible = 0
         self._arrival = IncomingCheckpoint(log.store.file_system, log.store.directory)
         self._copying = Copying(
             replica, OutgoingCheckpoints(log.store), self._arrival, self._send_checkpoint_message, self._note_arrival,
             log.store.options.compaction_bytes_per_second)
         self._replace = replace
-        self._arrived: Checkpoint | None = None                              # to be put in the database's place
+        self._arrived: Checkpoint | None = None                              # waits to replace the database
         self._is_ending = self._is_syncing = False
         self._sync_due = threading.Lock()                    # released when a sync is due
         self._sync_due.acquire()
@@ -95,8 +95,8 @@ class Node:
         os.close(self._waker)
 
     def hand_over(self, timeout_s: float = 2) -> bool:
-        """Before a planned stop: let another node lead, so that nobody has to miss this one first. Whether it does not
-        lead any more."""
+        """Hand leadership over before a planned stop, so that the others need not wait for an election timeout. Return
+        whether this node has stopped leading."""
         deadline = time.monotonic() + timeout_s
         with suppress(ChangeRefused):                        # it does not lead, or is alone
             self.call(lambda raft, now: raft.transfer(0, now), timeout_s)
@@ -105,21 +105,21 @@ class Node:
         return not self.raft.leading
 
     def call(self, function: Callable[[Raft, float], T], timeout_s: float | None = 10) -> T:
-        """Have the loop run it with Raft and the time, between two turns."""
+        """Have the loop call `function` with Raft and the current time, between two turns."""
         future: Future[T] = Future()
 
         def run() -> None:
             try:
                 future.set_result(function(self.raft, time.monotonic()))
-            except Exception as error:  # noqa: BLE001    the caller's
+            except Exception as error:  # noqa: BLE001    passed to the caller
                 future.set_exception(error)
 
         self._post(run)
         return future.result(timeout_s)
 
     def catch_up(self, timeout_s: float = 10) -> None:
-        """Return when this node's readers see all that was committed anywhere before the call. NotLeader: until then
-        there was nobody who could tell."""
+        """Return when this node's readers see all that was committed anywhere before the call. Raises NotLeader if no
+        leader answers in time."""
         deadline = time.monotonic() + timeout_s
         while not self.log.replica.strict_ts():
             future: Future[None] = Future()
@@ -127,7 +127,7 @@ class Node:
             try:
                 future.result(ANSWER_S)
                 return
-            except (NotLeader, TimeoutError):                # lost on its way, or the leader was: ask again
+            except (NotLeader, TimeoutError):                # the request or the leader was lost: retry
                 self._post(partial(self._reads.pop, number, None))
                 if time.monotonic() > deadline:
                     raise NotLeader("no leader has answered") from None
@@ -169,7 +169,7 @@ class Node:
             self._end()
 
     def _sync_soon(self) -> None:
-        with suppress(RuntimeError):                         # that was said already
+        with suppress(RuntimeError):                         # a sync is already due
             self._sync_due.release()
 
     def _sync(self) -> None:
@@ -179,7 +179,7 @@ class Node:
             self._wake()
 
     def _drive(self) -> None:
-        with closing(self.transport):                        # when this ends, nobody shall wait for the node
+        with closing(self.transport):                        # so that the others do not wait for a stopped node
             self._take_turns()
 
     def _take_turns(self) -> None:
@@ -196,7 +196,7 @@ class Node:
             while self._calls:
                 self._calls.popleft()()
             is_due = time.monotonic() >= next_tick
-            if ready or is_due:                              # whoever was held up hears first, and then misses a leader
+            if ready or is_due:                              # after a stall, read messages before timing out the leader
                 self._receive()
             if is_due:
                 next_tick = time.monotonic() + TICK_S
@@ -216,7 +216,7 @@ class Node:
             if isinstance(message, CheckpointMessage):
                 self._copying.receive(message)
             else:
-                # The time is read when the message is here: loyalty has to count from after the leader sent it.
+                # Read the clock after receiving: loyalty must not start before the leader sent the message.
                 self.raft.step(message, time.monotonic())
 
     def _install(self, checkpoint: Checkpoint) -> None:
@@ -236,8 +236,9 @@ class Node:
         lease_until = self.raft.lease_until
         if not lease_until:
             self.log.replica.lease(0)                        # before a message gives it away
-        if turn.committed > self._visible:                   # before others hear of it: who has read it there and then
-            self.log.commit(turn.committed)                  # reads here by the lease must find it
+        # Commit before others hear of it: a client that reads it there must also find it here, under the lease.
+        if turn.committed > self._visible:
+            self.log.commit(turn.committed)
             self._visible = turn.committed
         if self.raft.leading:
             self.commit_times.note(self.log.last, turn.committed)

@@ -3,9 +3,9 @@
     asking     one small message, repeated until answered: where do our logs part?
     streaming  entries follow each other without waiting, within a window of messages and bytes
 
-Nothing says that a message was lost. So when a stream stays without an answer, an append without entries asks for its
-end: a follower that misses something refuses at once, one with a slow disk answers when it has synced. The window opens
-with the answers, from one message on: a follower whose disk is full gets little more than questions.
+A lost message is not reported. So when a stream gets no answer, an empty append probes its end: a follower that lacks
+entries refuses at once, and one with a slow disk answers when it has synced. The window starts at one message and grows
+with the answers, so a follower with a full disk gets little more than probes.
 """
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ from collections import deque
 class Peer:
     def __init__(self, replica: int, sent: int, now: float) -> None:
         self.replica = replica
-        self.match = 0               # its log is the leader's up to here, and on its disk
+        self.match = 0               # its log matches the leader's up to here, and is on its disk
         self.sent = sent             # the last entry sent; while asking, the entry in question
         self.streaming = False
         self.answered = now          # when it last gave a sign of life in this term
-        self.is_lost = True          # its process, as far as is known; else it may be held up
+        self.is_lost = True          # its process seems to be gone, not just held up
         self.round = 0               # the newest heartbeat that it answered
-        self.asked = float("-inf")   # when the last question, or the oldest entry without an answer, went out
-        self._question = sent        # what it was last asked about
-        self._window = 1             # messages that may be on their way
-        self._flights: deque[tuple[int, int]] = deque()      # (last entry, bytes) of what is not answered yet
+        self.asked = float("-inf")   # when the last probe, or the oldest unanswered entry, was sent
+        self._question = sent        # the entry of the last probe
+        self._window = 1             # how many messages may be in flight
+        self._flights: deque[tuple[int, int]] = deque()      # (last entry, bytes) of each unanswered message
         self._flight_bytes = 0
 
     def has_room(self, messages: int, bytes_max: int) -> bool:
@@ -32,7 +32,7 @@ class Peer:
 
     @property
     def waits(self) -> bool:
-        """Whether something that was sent has no answer."""
+        """Whether a message is still unanswered."""
         return not self.streaming or bool(self._flights)
 
     def took_off(self, last: int, size: int, now: float) -> None:
@@ -52,8 +52,8 @@ class Peer:
             self.asked = now
 
     def ask(self, about: int) -> None:
-        """Go back to this entry: what was sent after it did not arrive, or it is not known whether. A question that was
-        just asked has to wait for its time, or the two would talk of nothing else."""
+        """Go back to this entry, because what was sent after it may not have arrived. A repeated probe waits for the
+        retry interval, or the two replicas would exchange nothing else."""
         if about != self._question:
             self.asked = float("-inf")
         self._question = self.sent = about

@@ -4,22 +4,21 @@
     time ------> tick(now) -----------+--> turn(now) -> Turn --+--> committed: what readers may see
     commits ---> the log grows -------+                        +--> reads that may go on
 
-Whoever drives it steps through all that has arrived, then calls `turn` once: entries of many commits share a message, a
-sync and an answer. It also calls `turn` when a sync of the log has ended. `now` is monotonic, in seconds, and read
-after the message was received: loyalty counts from it. All that must be remembered is written to the log at once
-(log.py) and synced by others; a message that promises something is held back here until the log says that it is on
-disk.
+The driver steps through all received messages, then calls `turn` once, so that entries of many commits share a message,
+a sync and an answer. It also calls `turn` when a sync of the log has ended. `now` is monotonic, in seconds, and read
+after the message was received, because loyalty counts from it. Persistent state is written to the log at once (log.py)
+and synced by the driver; a message that promises something is held back until the log says that it is on disk.
 
 A replica follows, asks for votes, or leads; leader.py has what only a leader does. Beyond the paper:
 
 - **Trial before campaign** (pre-vote): a term begins only when a majority would vote, so a replica that comes back from
   a partition disturbs nobody.
-- **Loyalty**: whoever has heard from a leader within the shortest election timeout votes for no one else, unless the
-  leader itself has asked for it. Leases rest on that (rounds.py). A replica that starts counts as having heard, for it
-  may have promised so before it stopped.
+- **Loyalty**: a replica that has heard from a leader within the shortest election timeout votes for no one else, unless
+  the leader itself has asked for it. Leases depend on that (rounds.py). A starting replica counts as having heard,
+  because it may have made that promise before it stopped.
 - **Abdication**: a leader that hears no majority, or whose own disk hangs, stops within the longest election timeout.
-- **Held up or gone**: consensus shares its process with long queries and slow disks. Who is silent, and for whom nobody
-  calls `lost`, is only held up, and is waited for (`held_up_s`).
+- **Held up or gone**: consensus shares its process with long queries and slow disks. A silent replica for which the
+  driver has not called `lost` counts as held up, and the others wait for it (`held_up_s`).
 """
 from __future__ import annotations
 
@@ -55,25 +54,25 @@ LAST_RESORT = 10                     # election timeouts without a leader, after
 
 
 class Impossible(Exception):
-    """Something that Raft excludes: damaged storage, a replica's number used twice, or a mistake in here. The replica
-    has to stop; what it has on disk is to be examined."""
+    """Something that Raft rules out has happened: storage is damaged, a replica's number was used twice, or this code
+    has a bug. The replica must stop, and its files should be examined."""
 
 
 class Settings(Struct, frozen=True):
     heartbeat_s: float = 0.1
     election_min_s: float = 0.6      # also how long followers are loyal
     election_max_s: float = 1.2      # also how long a leader goes on without a majority or its disk
-    retry_s: float = 0.3             # a question without an answer is asked again
+    retry_s: float = 0.3             # an unanswered probe is repeated after this
     append_bytes: int = 1 << 20      # of entries in a message, unless one entry is larger
-    window_messages: int = 64        # on their way to a follower
+    window_messages: int = 64        # in flight to a follower
     window_bytes: int = 8 << 20
     uncommitted_bytes: int = 64 << 20        # beyond it a leader takes no further commits
     lease_reads: bool = True         # else every read waits for a round of heartbeats
-    held_up_s: float = 0.0           # so long others are waited for that are silent, not lost; 0: nobody calls lost()
+    held_up_s: float = 0.0           # how long to wait for a silent replica that is not lost; 0: lost() is never called
 
     def __post_init__(self) -> None:
         if not 0 < 2 * self.heartbeat_s <= self.election_min_s < self.election_max_s:
-            raise ValueError("a follower has to miss two heartbeats at least before it campaigns, and not all at once")
+            raise ValueError("the settings must satisfy 0 < 2 * heartbeat_s <= election_min_s < election_max_s")
 
 
 class Turn(NamedTuple):
@@ -92,10 +91,10 @@ class Raft:
         self.trail = Trail(log.sections())
         state = log.state()
         self.term, self.vote = state.term, state.vote
-        if self.trail.newest.term > self.term:               # unsynced, a mark can outlive the state before it
+        if self.trail.newest.term > self.term:               # a crash can keep a mark and lose the state before it
             self.term, self.vote = self.trail.newest.term, 0
         self.committed = log.start
-        self._shared = log.start                             # up to here this log is the present leader's
+        self._shared = log.start                             # this log matches the current leader's up to here
         self.leader = 0                                      # whom it follows; 0: not known
         self.leading: Leader | None = None
         self.is_gone = False                                 # removed from the group for ever
@@ -107,7 +106,7 @@ class Raft:
         self._votes: set[int] = set()
         self._attempts = 0
         self._heard = now
-        self._is_lost = True                                 # the leader, as far as is known
+        self._is_lost = True                                 # whether the leader seems to be gone
         self._rest(now)
         if self.members.newest_id == 1 and self.members.voters == (1,):
             self._deadline = now                             # there has never been anyone else to wait for
@@ -119,14 +118,14 @@ class Raft:
 
     @property
     def accepts(self) -> bool:
-        """Whether new commits are welcome on this replica."""
+        """Whether this replica accepts new commits."""
         leading = self.leading
         return bool(leading and not leading.heir and leading.uncommitted_bytes < self.settings.uncommitted_bytes)
 
     @property
     def lease_until(self) -> float:
-        """Until then nobody else leads, and this replica knows all that was committed; 0: it cannot tell. To be read
-        after a turn and heeded before its messages are sent: one of them may give the lease away."""
+        """Until this time no other replica leads, and this one knows all that was committed; 0: there is no lease. Read
+        it after a turn and apply it before sending the turn's messages: one of them may give the lease away."""
         leading = self.leading
         return max(0.0, leading.rounds.lease_until) if leading and self.committed >= leading.first else 0.0
 
@@ -159,7 +158,7 @@ class Raft:
         if message.term > self.term:
             self._follow(message.term, now)
         elif message.term < self.term:
-            if isinstance(message, Heartbeat | Append | Behind):     # from a leader that does not know it is none
+            if isinstance(message, Heartbeat | Append | Behind):     # from a leader that does not know it was deposed
                 self.send(HeartbeatReply(self.replica, message.sender, self.term, 0))
             return
         if isinstance(message, Heartbeat | Append | Behind | TakeOver):
@@ -175,16 +174,16 @@ class Raft:
             self._lead(self.leading, message, now)
 
     def lost(self, replica: int, now: float) -> None:
-        """The connection to this replica is broken, or its process does not answer. To be repeated as long as it is so:
-        what it had sent before may arrive late."""
+        """Report that the connection to this replica is broken, or that its process does not answer. Repeat the call as
+        long as that lasts, because its earlier messages may arrive late."""
         if self.leading:
             if peer := self.leading.peers.get(replica):
                 peer.is_lost = True
         elif replica == self.leader:
-            self.leader, self._is_lost = 0, True             # who asks for it waits here for the next one
+            self.leader, self._is_lost = 0, True             # clients now wait here for the next leader
             voters = [voter for voter in self.members.voting if voter != replica]
             rank = voters.index(self.replica) if self.replica in voters else len(voters)
-            # When nobody is loyal any more, one after the other.
+            # The voters campaign one after the other, once loyalty has expired.
             self._deadline = (max(now, self._heard + self.settings.election_min_s)
                               + (rank + 0.5) * self.settings.heartbeat_s)
 
@@ -192,7 +191,7 @@ class Raft:
         synced = self.log.synced
         while self._promises and self._promises[0][0] <= synced:
             message = self._promises.popleft()[1]
-            if message.term == self.term:                    # of an earlier term it is of no use any more
+            if message.term == self.term:                    # a promise of an earlier term is useless
                 if message.to == self.replica:
                     self.step(message, now)
                 else:
@@ -205,8 +204,8 @@ class Raft:
         return turn
 
     def read(self, number: int, now: float) -> None:
-        """Ask from which entry on this replica's state has all that is committed now. A later Turn answers; when none
-        does for a while, ask again. Numbers are never used twice, not by a restarted replica either."""
+        """Ask which entry this replica must apply to see all that is committed now. A later Turn answers; if none does
+        for a while, ask again. A number must never be reused, even after a restart."""
         if self.leading:
             self.leading.read(self.replica, number, now)
         elif self.leader:
@@ -215,13 +214,12 @@ class Raft:
             self.reads.append((number, None))
 
     def change(self, voters: tuple[int, ...], learners: tuple[int, ...], now: float, format_: int = 0) -> int:
-        """Begin a change of members; return the index that tells, once committed, that it holds. Raises ChangeRefused,
-        and LogFull."""
+        """Begin a change of members; return the index whose commit confirms it. Raises ChangeRefused or LogFull."""
         return self._leader().change(voters, learners, now, format_)
 
     def transfer(self, heir: int, now: float) -> None:
-        """Let another voter lead, as soon as it has all entries; 0: the one that has most. Commits wait meanwhile, and
-        go on here if it takes too long."""
+        """Hand leadership to another voter as soon as it has all entries; 0 picks the one with the longest log. Commits
+        wait meanwhile, and resume here if it takes too long."""
         self._leader().transfer(heir, now)
 
     def has_removed(self, replica: int) -> bool:
@@ -235,8 +233,8 @@ class Raft:
         return self.leading
 
     def needs(self, checkpoint: Section) -> bool:
-        """Whether a checkpoint that has arrived shall replace the store. Not when the log has got its last entry in the
-        meantime: it may have promised others behind it."""
+        """Whether a received checkpoint should replace the store. It must not if the log has meanwhile received the
+        checkpoint's last entry, because the replica may have acknowledged later ones."""
         if self.trail.has(checkpoint.last, checkpoint.term):
             self.commit(checkpoint.last)
         return checkpoint.last > self.committed
@@ -270,13 +268,13 @@ class Raft:
     # ---- elections -------------------------------------------------------------------------------
 
     def _rest(self, now: float) -> None:
-        """Wait for a leader's sign from now on. No random number: replicas and attempts differ by a hash."""
+        """Restart the election timer. A hash of replica, term and attempt takes the place of a random number."""
         settings = self.settings
         share = crc32(b"%d %d %d" % (self.replica, self.term, self._attempts)) / (1 << 32)
         self._deadline = now + settings.election_min_s + share * (settings.election_max_s - settings.election_min_s)
 
     def _follow(self, term: int, now: float) -> None:
-        """Follow whoever leads this term."""
+        """Become a follower in this term."""
         if self.leading:
             self.log.follow()
             self.trail.newest.last = self.log.last
@@ -290,14 +288,14 @@ class Raft:
         self._campaign = ""
 
     def _may_lead(self) -> bool:
-        """Even with its own removal in the log: as long as that is not committed, it may be this log that the others
-        need, and nobody can lead without it."""
+        """Whether it may campaign. It may even with its own removal in the log: until that is committed, this may be
+        the only log that can win an election."""
         voters = self.members.voting + self.trail.members_at(self.committed).voting
         return self.replica in voters and not self.is_gone
 
     def _is_learner(self) -> bool:
-        """After a long silence it asks for votes, too: a leader that was lost in the middle of a change may have left
-        the only log that can win here. It commits what there is, and hands over to a voter."""
+        """A learner also campaigns after a long silence: if a leader was lost in the middle of a change, the learner
+        may have the only log that can win. It commits its entries and hands over to a voter."""
         return self.replica in self.members.learners and not self.is_gone
 
     def _enter(self, term: int, vote: int) -> None:
@@ -348,7 +346,7 @@ class Raft:
         if message.trial:
             granted = message.term > self.term and self._is_up_to_date(message)
             if granted:
-                self._rest(now)                              # or both campaign, while their disks take time for a vote
+                self._rest(now)                              # or both would campaign while their disks sync a vote
             self.send(VoteReply(self.replica, candidate, message.term if granted else self.term, granted, True))
             return
         if message.term > self.term:
@@ -392,14 +390,14 @@ class Raft:
             self.send(AppendReply(self.replica, message.sender, self.term, self.committed), promise=True)
 
     def _take(self, message: Append) -> None:
-        """Make this log what the leader's is up to message.last. Entries that are here stay, even if the message is old
-        and ends before them: only what contradicts it is cut."""
+        """Make this log match the leader's up to message.last. Only conflicting entries are cut: later entries stay
+        even if the message is old and ends before them."""
         trail, after, last, mark = self.trail, message.after, message.last, message.mark
         if after > self.committed and not trail.has(after, message.after_term):
             terms = trail.terms(message.after_term, TERMS_MAX)
             self.send(Refusal(self.replica, message.sender, self.term, after, terms))
             return
-        # Of a term that both logs have they share all that both have; what is committed they share anyway.
+        # Two logs agree on the entries that both have of a common term, and on all committed entries.
         here = max(after, min(last, max(self.committed, trail.last_of(mark.term if mark else message.after_term) or 0)))
         if here < last:
             try:

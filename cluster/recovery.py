@@ -1,7 +1,7 @@
-"""A majority is lost for good: one node that is left begins a new cluster, of which it is the only member.
+"""Recovery after a majority is lost for good: a surviving node starts a new cluster as its only member.
 
-Offline, in the folder of a server that has ended. What the lost nodes had agreed on and this one had not got yet is
-gone. The new cluster has a name and keys of its own, so the others cannot come back into it.
+It runs offline, in the folder of a stopped server. Commits that had not reached this node are lost. The new cluster has
+its own name and keys, so the old nodes cannot rejoin it.
 """
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
 
 class Survivor(Struct, frozen=True):
-    """What a node's folder says. Of two nodes the one with the higher (term, entry) has all that the other one has of
-    what was agreed on."""
+    """The state of a node's folder. Of two nodes, the one with the higher (term, entry) has every committed entry that
+    the other has."""
 
     node: int
     others: tuple[int, ...]              # the members of its cluster
@@ -34,14 +34,14 @@ class Survivor(Struct, frozen=True):
 
 
 def look(directory: str) -> Survivor:
-    """InvalidArgument: it is no node's; DatabaseLocked: its server runs."""
+    """Raises InvalidArgument if this is not a node's folder, and DatabaseLocked if its server is running."""
     identity = _identity(directory)
     with closing(_opened(directory)) as store:
         return _survivor(identity, StoreLog(store))
 
 
 def recover(directory: str, without: set[int]) -> Survivor:
-    """Go on without the others, all of which `without` has to name. Errors of look()."""
+    """Continue without the other nodes, all of which `without` must name. Raises the errors of look()."""
     identity = _identity(directory)
     with closing(_opened(directory)) as store:
         log = StoreLog(store)
@@ -49,7 +49,7 @@ def recover(directory: str, without: set[int]) -> Survivor:
         if without != {*survivor.others}:
             raise InvalidArgument("--without has to name all other nodes, and no more: "
                                   + ",".join(map(str, survivor.others)))
-        # First: from here on the lost nodes are strangers, whatever happens.
+        # This comes first: from here on the lost nodes are locked out, even if a later step fails.
         identity.cluster = os.urandom(16).hex()
         identity.keys = identity.keys and identities.new_keys()
         identity.locations = {identity.replica: identity.locations[identity.replica]}
@@ -65,7 +65,7 @@ def recover(directory: str, without: set[int]) -> Survivor:
 def _identity(directory: str) -> Identity:
     identity = identities.read(directory)
     if identity is None:
-        raise InvalidArgument(f"{directory} is no folder of a cluster's node")
+        raise InvalidArgument(f"{directory} is not the folder of a cluster node")
     return identity
 
 

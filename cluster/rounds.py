@@ -1,6 +1,6 @@
 """Rounds of heartbeats: what a leader may conclude when a majority has answered one.
 
-Whoever answers a heartbeat promises to vote for nobody within the shortest election timeout. So once a majority has
+A replica that answers a heartbeat promises not to vote within the shortest election timeout. So once a majority has
 answered round n,
 
 - at the moment when n was sent this leader was the only one: reads that were waiting for n are strict (read-index);
@@ -22,7 +22,7 @@ class Rounds:
         self.newest = 0
         self.answered = 0                                    # by a majority
         self.lease_until = float("-inf")
-        self.leased = lease_s > 0                            # not once the leader has asked another to take over
+        self.leased = lease_s > 0                            # False once the leader has asked another to take over
         self._sent: deque[tuple[int, float]] = deque()       # rounds after `answered`
         self._reads: deque[tuple[int, int, int]] = deque()   # (round it waits for, replica that asks, its number)
 
@@ -49,7 +49,7 @@ class Rounds:
         return not leased
 
     def reads(self) -> list[tuple[int, int]]:
-        """(replica, number) of the reads that need to wait no longer."""
+        """(replica, number) of the reads that may proceed."""
         ready = []
         while self._reads and self._reads[0][0] <= self.answered:
             ready.append(self._reads.popleft()[1:])

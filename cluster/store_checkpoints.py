@@ -1,7 +1,7 @@
-"""Checkpoints of a store, for cluster/checkpoints.py: made beside the database, sent in pieces, and put in its place.
+"""A store's side of cluster/checkpoints.py: creates checkpoints, and replaces the database with a received one.
 
-    data/leaving/     hard links to the tables of one moment; a new one when the last was not asked for lately
-    data/arriving/    what has come of another node's; a file has its name once it is whole and on disk
+    data/leaving/     hard links to the tables of one moment; renewed when the last one has expired
+    data/arriving/    the files received from another node; each gets its name once it is complete and synced
 """
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ from phantomdb.core.storage.store import LocalStore
 
 KEY = "KEY"                          # in `arriving`: which checkpoint it is
 UNFINISHED = ".part"
-KEPT_S = 60.0                        # a checkpoint that nobody asks for stays so long
+KEPT_S = 60.0                        # a checkpoint expires this long after its last request
 LOOK_S = 0.5
 
 
 def _belongs(name: str) -> bool:
-    """Whether a checkpoint has such files: whoever sends one must not write others."""
+    """Whether a checkpoint may contain this file: a sender must not be able to write others."""
     file = numbered(name)
     return (file.kind not in ("log", "run") if file is not None else
             name in (FORMAT, CURRENT) or MANIFEST_NAME.fullmatch(name) is not None)
@@ -42,18 +42,18 @@ def _empty(files: FileSystem, folder: str) -> None:
 
 
 class OutgoingCheckpoints:
-    """Fulfils cluster.checkpoints.Source. Making one takes a while and waits for a majority, so a thread does it; until
-    it is there the answer is "not possible now", and the receiver asks again."""
+    """Implements cluster.checkpoints.Source. Creating a checkpoint takes a while and waits for a majority, so a thread
+    does it. Until then checkpoint() returns None, and the receiver asks again."""
 
     def __init__(self, store: LocalStore) -> None:
         self._store, self._files = store, store.file_system
         self._folder = store.path(LEAVING)
         self._mutex = threading.Lock()
-        self._checkpoint: Checkpoint | None = None               # guarded by the mutex, as what follows
+        self._checkpoint: Checkpoint | None = None               # the mutex guards this and the next two
         self._asked = 0.0
         self._thread: threading.Thread | None = None
         if self._files.exists(self._folder):
-            _empty(self._files, self._folder)                    # of a process that was killed
+            _empty(self._files, self._folder)                    # left by a killed process
 
     def checkpoint(self) -> Checkpoint | None:
         with self._mutex:
@@ -73,7 +73,7 @@ class OutgoingCheckpoints:
                 self._checkpoint, self._asked = checkpoint, time.monotonic()
             while self._is_wanted():
                 time.sleep(LOOK_S)
-            with self._store.use():                              # else the links would keep tables that are gone
+            with self._store.use():                              # or the links would keep deleted tables on disk
                 _empty(self._files, self._folder)
         except PhantomError:                                     # closed, full or no majority: the next call retries
             return
@@ -107,13 +107,13 @@ class OutgoingCheckpoints:
 
 
 class IncomingCheckpoint:
-    """Fulfils cluster.checkpoints.Target. Of what had arrived when a process ended whole files stay."""
+    """Implements cluster.checkpoints.Target. Completely received files survive a restart."""
 
     def __init__(self, files: FileSystem, directory: str) -> None:
         self._files, self._directory = files, directory
         self._folder = os.path.join(directory, ARRIVING)
         self._expected: tuple[File, ...] = ()
-        self._open: tuple[int, modes.File, int] | None = None    # (which file, the file, bytes there)
+        self._open: tuple[int, modes.File, int] | None = None    # (file number, file, bytes written)
 
     def begin(self, checkpoint: Checkpoint) -> list[int]:
         for file in checkpoint.files:
@@ -163,7 +163,7 @@ class IncomingCheckpoint:
             self._open = None
 
     def install(self, store: LocalStore) -> None:
-        """All files are there, and the database is closed: they take its place, and what StoreLog.sync() has saved of
-        the node's state stays. Then the database is to be opened again, and StoreLog.renew() called."""
+        """Replace the closed database with the received files, keeping the node's state that StoreLog.sync() has saved.
+        The caller then reopens the database and calls StoreLog.renew()."""
         self._files.sync_dir(self._folder)
         replace_database(self._files, self._directory, store.options, store.tree.node_state)

@@ -1,8 +1,8 @@
 """The log of cluster/log.py, kept by a store: consensus agrees on the engine's own log.
 
-Marks are records of that log with odd timestamps. Term and vote stand in the manifest, where no cut reaches them; they
-are written by sync(), before the log: what consensus asks for takes effect at once and waits for no disk. Two things
-do: a cut, which is rare, is on disk when it returns, and entries with values for the value log wait until these are.
+Marks are records of that log with odd timestamps. Term and vote are kept in the manifest, where no cut reaches them,
+and sync() writes them before the log. Calls take effect at once and do not wait for the disk, with two exceptions: a
+cut, which is rare, is synced before it returns, and entries with large values wait until the value log is synced.
 """
 from __future__ import annotations
 
@@ -26,18 +26,18 @@ class _Mark(Struct, frozen=True, array_like=True):
 
 
 def section_of(index: int, mark: bytes, last: int) -> Section:
-    """The section that a mark begins, from what it says in the log."""
+    """Decode a mark of the log into the section that it begins."""
     fields = msgspec.msgpack.decode(mark, type=_Mark)
     return Section(index, fields.term, fields.members, last)
 
 
 class StoreLog:
-    """Fulfils cluster.log.Log. sync() is for a thread of its own; whenever `written` is ahead of `synced` it is due."""
+    """Implements cluster.log.Log. A separate thread calls sync() whenever `written` is ahead of `synced`."""
 
     def __init__(self, store: LocalStore) -> None:
-        self._written_before = 0                                 # by stores that this one has followed
+        self._written_before = 0                                 # by the stores that checkpoints have replaced
         self._mutex = threading.Lock()
-        self._saves = 0                                          # guarded by the mutex, as what follows
+        self._saves = 0                                          # the mutex guards this and the next two
         self._saves_synced = 0                                   # how many of them are on disk for certain
         self._unsaved_from: int | None = None                    # what `written` was before the first unsaved state
         self._take(store)
@@ -50,7 +50,7 @@ class StoreLog:
         self._state = msgspec.msgpack.decode(saved, type=State) if saved else State()
 
     def renew(self, store: LocalStore) -> None:
-        """The database was closed, a checkpoint has taken its place (store_checkpoints.py), and `store` has it open."""
+        """Continue with `store`, opened after a checkpoint has replaced the database (store_checkpoints.py)."""
         with self._mutex:
             written, state = self.written, self._state
             self._take(store)

@@ -15,9 +15,9 @@ class Trail:
     """Sections in the order of the log.
 
     Two logs that both have an entry of the same index and term have the same entries up to it: a leader never writes
-    two entries of one index in its term, and a follower takes an entry only behind the one that precedes it in the
-    leader's log. So of a term that two logs know, they share all that both have; its last entry in each tells how
-    much that is, and no entry has to be compared.
+    two entries of one index in its term, and a follower accepts an entry only after its predecessor in the leader's
+    log. So two logs agree on a common term up to the earlier of their last entries in it, and no entry has to be
+    compared.
     """
 
     def __init__(self, sections: list[Section]) -> None:
@@ -30,7 +30,7 @@ class Trail:
         return self.sections[-1]
 
     def at(self, index: int) -> Section:
-        """The section that the entry stands in; the oldest for what lies before it."""
+        """The section that contains the entry, or the oldest section if the entry is older."""
         return self.sections[max(bisect_right(self.sections, index, key=_index) - 1, 0)]
 
     def behind(self, section: Section) -> Section | None:
@@ -64,8 +64,8 @@ class Trail:
         return tuple(ends.items())
 
     def shared(self, terms: Iterable[tuple[int, int]]) -> int | None:
-        """Where a log that ends in these terms parts from this one: the last entry that both have, or a later one of
-        this log from which to ask again. None: before this log's beginning."""
+        """Where a log that ends in these terms diverges from this one: the last entry that both have, or a later one of
+        this log from which to probe again. None: before this log's beginning."""
         oldest = self.newest.term + 1
         for term, last in terms:
             mine = self.last_of(term)

@@ -1,14 +1,14 @@
 """Messages between nodes, over ZeroMQ: a ROUTER that only receives, and a DEALER to each other node that only sends.
 
-All that a loop turn has for a node travels as one frame, since a frame costs more than what is in it. Nothing rests on
-delivery: what a queue has no room for is dropped, and consensus is told.
+All messages of one turn for a node travel as one frame, since a frame costs more than its contents. Nothing depends on
+delivery: a frame that does not fit into the queue is dropped, and consensus is told.
 
     frame := version, 1 byte | cluster, 16 bytes | kind, 1 byte | MessagePack array of messages
 
-Pieces of checkpoints have connections of their own, so that heartbeats do not stand behind them.
+Pieces of checkpoints have their own connections, so that heartbeats do not queue behind them.
 
-Without keys a node talks to this machine only. With them connections are encrypted, and whoever lacks the cluster's key
-is refused before anything of his is read.
+Without keys a node talks to this machine only. With keys connections are encrypted, and a peer that lacks the cluster's
+key is refused before any of its messages is read.
 """
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class Keys(NamedTuple):
 
 
 class Transport:
-    """For one thread. `address` is host:port; with port 0 the system chooses, and `address` tells."""
+    """Used by one thread. `address` is host:port; with port 0 the system picks one, and `address` then has it."""
 
     def __init__(self, cluster: bytes, address: str, keys: Keys | None = None) -> None:
         if len(cluster) != CLUSTER_BYTES:
@@ -62,7 +62,7 @@ class Transport:
         self._monitors: dict[int, zmq.Socket[bytes]] = {}
         self._there: set[int] = set()                        # replicas that are connected
         self._addresses: dict[int, str] = {}
-        self.refused = 0                                     # frames that were none of this cluster's
+        self.refused = 0                                     # frames that were malformed or from another cluster
         if keys:
             # libzmq asks here about each connection before it lets it in.
             self._doorman: zmq.Socket[bytes] | None = self._context.socket(zmq.REP)
@@ -85,7 +85,7 @@ class Transport:
         socket = self._context.socket(kind)
         socket.maxmsgsize = FRAME_BYTES_MAX
         socket.sndhwm = socket.rcvhwm = FRAMES_WAITING_MAX
-        # ZeroMQ's own threads ask each other whether they are there: neither the GIL nor a disk holds them up.
+        # ZeroMQ's own threads exchange these heartbeats, so neither the GIL nor a disk delays them.
         socket.heartbeat_ivl, socket.heartbeat_timeout = 200, 800
         socket.handshake_ivl = 2000
         return socket
@@ -93,7 +93,7 @@ class Transport:
     def _endpoint(self, address: str) -> str:
         host = address.rpartition(":")[0].strip("[]")
         if not self._keys and host != "localhost" and not _is_loopback(host):
-            raise ValueError(f"{address} is another machine's, or open to others: that takes the cluster's keys")
+            raise ValueError(f"{address} is not a loopback address, so it needs the cluster's keys")
         return f"tcp://{address}"
 
     def sockets(self) -> list[zmq.Socket[bytes]]:
@@ -101,14 +101,14 @@ class Transport:
         return [self._receiver, *([self._doorman] if self._doorman else [])]
 
     def connect(self, replica: int, address: str) -> None:
-        """Where a replica is from now on. A name is looked up anew at each attempt to connect."""
+        """Set a replica's address. A host name is resolved again at each attempt to connect."""
         if self._addresses.get(replica) == address:
             return
         endpoint = self._endpoint(address)
         self.forget(replica)
         for kind in _decode:
             sender = self._senders[replica, kind] = self._socket(zmq.DEALER)
-            sender.immediate = True                          # nothing waits for a node that is not there
+            sender.immediate = True                          # queue nothing for a disconnected node
             sender.sndhwm = FRAMES_WAITING_MAX if kind == CONSENSUS else 2 * PIECES_ASKED
             sender.reconnect_ivl, sender.reconnect_ivl_max = 50, 1000
             if self._keys:
@@ -131,8 +131,8 @@ class Transport:
                 sender.close()
 
     def there(self) -> set[int]:
-        """The replicas whose processes are connected, and were since the last call: they are there, whatever holds up
-        what they have to say."""
+        """The replicas that have been connected without interruption since the last call. Their processes are alive,
+        even if they are silent."""
         there = set(self._there)
         for replica, monitor in self._monitors.items():
             while monitor.poll(0):
@@ -144,14 +144,14 @@ class Transport:
         return there
 
     def send(self, messages: list[AnyMessage]) -> list[int]:
-        """Send each to whom it is for. Return the replicas that were not reached."""
+        """Send each message to its recipient. Return the replicas that were not reached."""
         packed: dict[int, list[AnyMessage]] = {}
         for message in messages:
             packed.setdefault(message.to, []).append(message)
         return [replica for replica, batch in packed.items() if not self._send(replica, CONSENSUS, encode(batch))]
 
     def send_checkpoint_message(self, message: CheckpointMessage) -> None:
-        """Whoever needs it asks again if it does not arrive."""
+        """The message may be dropped; the receiver of the checkpoint then asks again."""
         self._send(message.to, CHECKPOINTS, encode([message]))
 
     def _send(self, replica: int, kind: bytes, body: bytes) -> bool:
@@ -163,7 +163,7 @@ class Transport:
         return False
 
     def receive(self) -> Iterator[AnyMessage | CheckpointMessage]:
-        """What has arrived; after FRAMES_A_TURN frames the rest waits for the next call."""
+        """The received messages, up to FRAMES_A_TURN frames; the rest waits for the next call."""
         if self._doorman:
             self._let_in(self._doorman)
         for _ in range(FRAMES_A_TURN):

@@ -1,1 +1,1 @@
-"""A cluster in one thread, where everything that can fail does, and a seed tells what and when."""
+"""Simulates a cluster in one thread. Everything that can fail does, and a seed determines what and when."""

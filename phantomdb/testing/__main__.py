@@ -11,10 +11,10 @@ from phantomdb.testing.simulation import Simulation
 def main() -> int:
     parser = argparse.ArgumentParser(
         prog="python -m phantomdb.testing",
-        description="A group of replicas that agree by Raft, under simulated faults. A seed is a run: always the same.")
-    parser.add_argument("--seed", type=int, help="tell the story of this one")
+        description="A group of replicas that agree by Raft, under simulated faults. A seed always gives the same run.")
+    parser.add_argument("--seed", type=int, help="run this seed and print what happens")
     parser.add_argument("--first", type=int, default=0, help="the first of many seeds")
-    parser.add_argument("--count", type=int, default=100, help="how many")
+    parser.add_argument("--count", type=int, default=100, help="how many seeds to run")
     parser.add_argument("--seconds", type=float, default=5.0, help="simulated seconds of faults in each run")
     options = parser.parse_args()
     if options.seed is not None:

@@ -1,4 +1,4 @@
-"""Clients that work on registers, ask again when no answer comes, and remember everything."""
+"""Simulated clients that work on registers, retry when no answer comes, and record their history."""
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -34,7 +34,7 @@ class Clients:
         self.answered = 0
         self.waiting: set[int] = set()                       # clients that wait for an answer
         self.records: dict[tuple[int, int], _Record] = {}
-        self.effects: dict[tuple[int, int], tuple[float, int]] = {}      # when it was first seen, with which result
+        self.effects: dict[tuple[int, int], tuple[float, int]] = {}      # (time when first applied, result)
 
     def begin(self) -> None:
         for client in range(self.count):
@@ -64,7 +64,7 @@ class Clients:
         if not attempts:                                     # the outcome stays unknown to this client
             self._rest(operation)
             return
-        # Reads go anywhere, so that some meet a leader of yesterday.
+        # Reads go to any machine, so that some reach a deposed leader.
         machine = simulation.machines.get(leader) if operation.kind != "read" or random.random() < 0.3 else None
         machine = machine or random.choice(simulation.running)
         is_answered = False
@@ -113,11 +113,11 @@ class Clients:
                 effect = self.effects.get((client, number))
                 if effect is None:
                     if end:
-                        raise Violation(f"operation {number} of client {client} was acknowledged and is nowhere")
+                        raise Violation(f"operation {number} of client {client} was acknowledged but is lost")
                     continue
                 if end and result != effect[1]:
                     raise Violation(f"client {client} was told {result} of operation {number}, and it was {effect[1]}")
-                end, result = end or effect[0], effect[1]    # without an answer: others saw it from then on
+                end, result = end or effect[0], effect[1]    # if unanswered, it ended when it was first applied
             if end:
                 calls.setdefault(operation.key, []).append(
                     Call(record.start, end, operation.kind, operation.value, operation.expected, result))

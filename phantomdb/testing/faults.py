@@ -17,7 +17,7 @@ class Faults:
         kinds = [self.partition, self.isolate_leader, self.cut_one_way, self.clog, self.noise, self.crash,
                  self.power_loss, self.pause, self.slow_disk, self.full_disk, self.lose_disk, self.compact,
                  self.transfer]
-        share = random.choice([0.2, 0.6])                    # few kinds at a time show what many would hide
+        share = random.choice([0.2, 0.6])                    # few kinds at a time reveal bugs that many would hide
         self.kinds = [kind for kind in kinds if random.random() < share] or kinds
         self.pause_s = simulation.settings.election_min_s * random.choice([0.3, 1.0, 5.0])   # between two, on average
         self.active = True
@@ -33,7 +33,7 @@ class Faults:
             self.begin()
 
     def _some_machine(self) -> Machine:
-        """Often the leader: most of what can go wrong begins with its end."""
+        """Often picks the leader, because most bugs begin with its failure."""
         leader = self.simulation.leader() if self.world.random.random() < 0.4 else None
         return leader or self.world.random.choice(self.simulation.running)
 
@@ -55,7 +55,7 @@ class Faults:
         self._cut({(a, b) for a in replicas for b in replicas if (a in side) != (b in side)})
 
     def isolate_leader(self) -> None:
-        """Until after the others have a new one. Clients still reach it."""
+        """Isolate it until the others have elected a new leader. Clients still reach it."""
         leader = self.simulation.leader()
         if leader:
             others = [replica for replica in self.simulation.machines if replica != leader.replica]
@@ -107,7 +107,7 @@ class Faults:
         self.world.after(self._duration(), setattr, log, "is_full", False)
 
     def lose_disk(self) -> None:
-        """For ever. A group of three or more survives one such loss, until it has replaced the machine."""
+        """Lose a disk for good. A group of three or more survives one such loss at a time."""
         simulation = self.simulation
         for machine in simulation.running:
             members = machine.raft.members

@@ -10,17 +10,18 @@ if TYPE_CHECKING:
 
 
 class Violation(AssertionError):
-    """The group has broken a promise. The text names it, and the seed that shows it."""
+    """The group has broken an invariant. The message names it, and the seed that reproduces it."""
 
 
 class Invariants:
     def __init__(self) -> None:
         self.leaders: dict[int, int] = {}                    # term: who led it
         self.votes: dict[tuple[int, int], int] = {}          # (term, voter): for whom
-        self.entries: dict[tuple[int, int], tuple[int, int, bytes]] = {}     # (index, term): those before it, data
+        # (index, term): the previous entry's, and data
+        self.entries: dict[tuple[int, int], tuple[int, int, bytes]] = {}
         self.applied: dict[int, bytes] = {}                  # index: data
         self.newest_applied = (0, 0)                         # index, term
-        self.followed_by: dict[int, int] = {}                # index: the applied entry behind it
+        self.followed_by: dict[int, int] = {}                # index: the next applied entry
         self.progress: dict[int, tuple[int, int, int]] = {}  # replica: life, term, committed
         self.members: dict[int, tuple[int, ...]] = {}        # index of a mark: voters
 
@@ -63,8 +64,8 @@ class Invariants:
                     raise Violation(f"lease: {other.replica} may still read alone while {machine.replica} leads")
 
     def _check_leader(self, machine: Machine) -> None:
-        """Leader completeness: whoever wins has all that was committed in earlier terms. A later one may have a leader
-        already, when votes were long on their way."""
+        """Leader completeness: a new leader has all that was committed in earlier terms. A later term may already have
+        a leader, if votes were delayed."""
         index, term = self.newest_applied
         if term < machine.raft.term and not machine.log.has(index, term):
             raise Violation(f"leader completeness: {machine.replica} leads term {machine.raft.term} without the "
@@ -73,14 +74,14 @@ class Invariants:
     def check_applied(self, machine: Machine, before: int, index: int, data: bytes) -> None:
         """State machine safety: all replicas apply the same entries in the same order."""
         if self.followed_by.setdefault(before, index) != index or self.applied.setdefault(index, data) != data:
-            raise Violation(f"state machine safety: replica {machine.replica} applies entry {index} behind {before}; "
+            raise Violation(f"state machine safety: replica {machine.replica} applies entry {index} after {before}; "
                             f"others have applied {self.followed_by[before]}")
         if index > self.newest_applied[0]:
             self.newest_applied = (index, machine.raft.trail.at(index).term)
             self._check_members(machine, index)
 
     def _check_members(self, machine: Machine, index: int) -> None:
-        """Voters change only through a time in which both majorities decide."""
+        """Voters change only through joint consensus."""
         section = machine.raft.trail.at(index)
         if section.index != index:
             return

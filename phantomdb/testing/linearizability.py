@@ -1,7 +1,7 @@
-"""Whether a register behaved as if it were one place: a search after Wing and Gong, with Lowe's memory of dead ends.
+"""Checks that a register's history is linearizable: Wing and Gong's search, with Lowe's cache of dead ends.
 
-An operation took effect at some moment between its call and its answer. The search puts operations in an order, one
-after the other, that keeps to real time and explains every answer.
+An operation took effect at some moment between its call and its answer. The search looks for a sequential order that
+respects real time and explains every answer.
 """
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 
 class Call(NamedTuple):
-    """`result` of a read is the value; of a swap whether `expected` stood there (1 or 0); of a write 1."""
+    """`result` is the value for a read, 1 or 0 for a swap (whether it found `expected`), and 1 for a write."""
 
     start: float
     end: float
@@ -21,17 +21,17 @@ class Call(NamedTuple):
 
 
 def is_linearizable(calls: Iterable[Call], initial: int = 0) -> bool:
-    """Whether some order explains the calls of one register. Calls without an answer do not belong here: leave out
-    what took no effect, and give others the time by which it was seen."""
+    """Whether some order explains the calls of one register. Every call needs an end: leave out unanswered calls that
+    took no effect, and give the others the time at which their effect was first seen."""
     ordered = sorted(calls)
     count = len(ordered)
     seen: set[tuple[int, int]] = set()
-    done, state = 0, initial                         # bits of the calls in the order so far, and what they leave
+    done, state = 0, initial                         # a bit for each call ordered so far; the register's value
     first = 0                                        # all calls before it are in the order
     path: list[tuple[int, int, int, int]] = []
     candidate = 0
     while first < count:
-        # Next may come whatever began before the earliest end of all that is left.
+        # Any call that began before the earliest end of the remaining calls may come next.
         position, limit, chosen = first, float("inf"), -1
         while position < count and ordered[position].start <= limit:
             if not done >> position & 1:

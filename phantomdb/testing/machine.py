@@ -1,6 +1,6 @@
-"""A machine of the simulation: consensus as it ships, over a log in memory and registers for a store.
+"""A simulated machine: the real consensus code over an in-memory log, with registers as its store.
 
-It does what a node's event loop does. What it keeps across a crash is its log; all else begins anew.
+It does what a node's event loop does. Only its log survives a crash.
 """
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ if TYPE_CHECKING:
 
 
 class Operation(msgspec.Struct, frozen=True, array_like=True):
-    """What a client asks for. (client, number) stays the same when it asks again."""
+    """A client's request. (client, number) stays the same in a retry."""
 
     client: int
     number: int
-    kind: str                        # read, write, swap (writes `value` where `expected` stands)
+    kind: str                        # read, write, swap (writes `value` if it finds `expected`)
     key: int
     value: int = 0
     expected: int = 0
@@ -64,7 +64,7 @@ class Machine:
         self.log = log
         self.clock_rate = 1.0
         self.clock_offset = 0.0
-        self.life = 0                                        # counts starts: what was planned in an earlier one is void
+        self.life = 0                                        # counts starts; calls planned before a restart are dropped
         self.is_up = False
         self.paused_until = 0.0
         self.sync_s = simulation.sync_s
@@ -85,8 +85,8 @@ class Machine:
         self.applied = self.log.start
         self.raft = Raft(self.replica, self.log, self.now(), settings)
         self.waiting: dict[tuple[int, int], Answer] = {}     # operations that this machine has proposed
-        self.reads: dict[int, tuple[int, Answer]] = {}       # number: (key, whom to tell)
-        self.ready_reads: list[tuple[int, int, Answer]] = []         # (entry to wait for, key, whom to tell)
+        self.reads: dict[int, tuple[int, Answer]] = {}       # number: (key, callback)
+        self.ready_reads: list[tuple[int, int, Answer]] = []         # (entry to wait for, key, callback)
         self.read_number = self.world.random.getrandbits(60)
         self.fetch: Fetch | None = None
         self.arrived: list[bytearray] = []
@@ -213,7 +213,7 @@ class Machine:
             try:
                 if self.log.commit(encode(operation)) is not None:
                     self.waiting[operation.client, operation.number] = answer
-            except LogFull:                                  # one that has room shall lead
+            except LogFull:                                  # let a replica with room lead
                 self.hand_over()
                 answer(None, 0)
         self.turn()
@@ -221,7 +221,7 @@ class Machine:
     def hand_over(self) -> None:
         others = [replica for replica in self.raft.members.voters if replica != self.replica]
         if others:
-            with suppress(ChangeRefused):                    # that one does not answer
+            with suppress(ChangeRefused):                    # the heir does not answer
                 self.raft.transfer(self.world.random.choice(others), self.now())
 
     # ---- checkpoints -----------------------------------------------------------------------------

@@ -1,4 +1,4 @@
-"""A log in memory that forgets like a disk: what is not synced may be gone after a crash, or in part.
+"""An in-memory log that behaves like a disk: a crash may lose some or all of what is not synced.
 
     append, cut, save --> live      what consensus reads
           |
@@ -25,7 +25,7 @@ _decode = msgspec.msgpack.Decoder(list[Entry]).decode
 
 
 class _Image:
-    """The log's contents. Live and on disk they change by the same steps, at different times."""
+    """The log's contents. The live image and the disk image go through the same changes, at different times."""
 
     def __init__(self, section: Section, checkpoint: bytes) -> None:
         self.state = State()
@@ -68,8 +68,8 @@ class _Image:
 
 
 class MemoryLog:
-    """Fulfils cluster.log.Log. `clock` gives the least index for the next entry: like the engine's timestamps, indexes
-    follow a clock that may be wrong."""
+    """Implements cluster.log.Log. `clock` gives the lowest index for the next entry: like the engine's timestamps,
+    indexes follow a clock that may be wrong."""
 
     def __init__(self, members: Members | None = None, clock: Callable[[], int] = int) -> None:
         section = Section(0, 0, members or Members(), 0)
@@ -165,7 +165,7 @@ class MemoryLog:
     # ---- the store's side ------------------------------------------------------------------------
 
     def commit(self, data: bytes) -> int | None:
-        """A commit on this replica becomes an entry; None: it does not lead."""
+        """Append a commit of this replica and return its index; None if it does not lead."""
         if not self._leads:
             return None
         index = self._next_index(0)
@@ -191,7 +191,7 @@ class MemoryLog:
         return Section(first.index, first.term, first.members, self.start), self._live.checkpoint
 
     def drop(self, start: int, checkpoint: bytes) -> None:
-        """Forget entries that the store has in its tables; `checkpoint` are these."""
+        """Forget the entries up to `start`, which `checkpoint` contains."""
         self._change("drop", start, checkpoint)
 
     def restore(self, section: Section, checkpoint: bytes) -> None:
@@ -212,7 +212,7 @@ class MemoryLog:
             self.synced = written
 
     def crash(self, random: Random) -> None:
-        """Of the changes that were not synced the first few are left, and perhaps a state that came after them."""
+        """Keep a random prefix of the unsynced changes, and perhaps one later state."""
         kept = random.randint(0, len(self._pending))
         for method, arguments in self._pending[:kept]:
             getattr(self._disk, method)(*arguments)

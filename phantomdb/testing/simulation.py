@@ -3,9 +3,9 @@
     python -m phantomdb.testing --seed 42          what happens in it
     python -m phantomdb.testing --count 1000       which of many fail
 
-For some seconds of simulated time everything fails and clients work on registers; then all is mended, and the group has
-to find a leader, take writes and become equal everywhere. Whatever a replica promises is checked when it happens
-(invariants.py), and afterwards whether the registers behaved as if they were in one place.
+For some seconds of simulated time everything fails while clients work on registers. Then all faults end, and the group
+has to elect a leader, take writes and converge. Invariants are checked at every step (invariants.py), and
+linearizability at the end.
 """
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from phantomdb.testing.memory_log import MemoryLog
 from phantomdb.testing.world import Network, World
 
 MEMBERS_WANTED_MAX = 5
-PATIENCE_S = 60                      # simulated, for a mended group to recover
+PATIENCE_S = 60                      # simulated time in which the group must recover once the faults end
 
 
 class Report(NamedTuple):
@@ -45,7 +45,7 @@ class Simulation:
         self.network = Network(self.world)
         self.invariants = Invariants()
         random = self.world.random
-        self.doubts = Random(-1 - seed)                      # about who is there, apart from all that else happens
+        self.doubts = Random(-1 - seed)                      # a separate generator for failure detection
         self.fetch_retry_s = random.choice([0.1, 1.0])
         self.piece_bytes = random.choice([16, 256, 1 << 20])
         election_s = random.choice([0.1, 0.2, 0.6])          # the shorter, the more happens in a second
@@ -54,7 +54,7 @@ class Simulation:
             retry_s=election_s / 2, lease_reads=random.random() < 0.8, append_bytes=random.choice([1, 200, 1 << 20]),
             window_messages=random.choice([1, 4, 64]), window_bytes=random.choice([300, 8 << 20]),
             uncommitted_bytes=random.choice([2000, 64 << 20]), held_up_s=election_s * self.doubts.choice([0, 5]))
-        self.sync_s = election_s * random.choice([0.001, 0.02, 0.1])         # of a disk that is well
+        self.sync_s = election_s * random.choice([0.001, 0.02, 0.1])         # of a healthy disk
         self.tick_s = election_s * random.choice([0.03, 0.1])
         self.network.keeps_order = random.random() < 0.7
         self.network.delay_s = election_s * random.choice([0.001, 0.01, 0.05])
@@ -76,7 +76,7 @@ class Simulation:
         log = MemoryLog(members, lambda: int(self.world.now * 1000) + wrong_by)
         log.observe = self.invariants.check_entry
         machine = self.machines[replica] = Machine(self, replica, log)
-        # Leases bear clocks of which one runs up to a third faster than another; without them any rate will do.
+        # Leases tolerate one clock running up to a third faster than another; without leases any rate will do.
         machine.clock_rate = random.uniform(0.88, 1.15) if self.settings.lease_reads else random.uniform(0.6, 1.6)
         self.network.receivers[replica] = machine.receive
         machine.start(self.settings)
@@ -94,7 +94,7 @@ class Simulation:
         return [machine for machine in self.machines.values() if machine.replica not in self.lost]
 
     def leader(self) -> Machine | None:
-        """The one of the newest term."""
+        """The leader of the newest term."""
         leading = [machine for machine in self.running if machine.is_up and machine.raft.leading]
         return max(leading, key=lambda machine: machine.raft.term, default=None)
 
@@ -103,7 +103,7 @@ class Simulation:
         self.network.send(source, target, message)
 
     def lost_to(self, replica: int) -> list[int]:
-        """Whose processes do not answer this one's, as far as it can tell: now and then it is wrong."""
+        """The replicas that this one believes to be lost. Now and then it is wrong."""
         if not self.settings.held_up_s:
             return []
         return [other for other, machine in self.machines.items() if other != replica and (
@@ -178,7 +178,7 @@ class Simulation:
             self.restart(machine)
 
     def _recover(self) -> None:
-        """All members have to apply the same, and a new write, too."""
+        """Check that all members converge and accept new writes."""
         deadline = self.world.now + PATIENCE_S
         answered = self.clients.answered
         while self.world.now < deadline:

@@ -1,7 +1,7 @@
-"""Time, chance and a network in which everything goes wrong, all from one seed.
+"""Simulated time, randomness and an unreliable network, all from one seed.
 
-A heap of (time, number, call) is the whole scheduler: nothing runs at the same time, and nothing else draws a random
-number, so that a seed is a run.
+A heap of (time, number, call) is the whole scheduler. Nothing runs concurrently and nothing else draws a random number,
+so a seed always gives the same run.
 """
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class World:
         self.now = until
 
     def record(self, what: bytes) -> None:
-        """Make it part of the run's fingerprint."""
+        """Add an event to the run's fingerprint."""
         self._hash.update(b"%r %b\n" % (self.now, what))
 
     @property
@@ -53,7 +53,7 @@ class World:
 
 
 class Network:
-    """Links between machines, each direction by itself."""
+    """Links between machines; each direction is a separate link."""
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -61,7 +61,7 @@ class Network:
         self.delay_s = 0.001                                 # usually; one message in fifty takes up to 30 times that
         self.loss = self.repetition = 0.0
         self.cut: set[tuple[Hashable, Hashable]] = set()
-        self.slow: dict[tuple[Hashable, Hashable], float] = {}       # a clogged link: seconds more
+        self.slow: dict[tuple[Hashable, Hashable], float] = {}       # extra seconds on a clogged link
         self._busy_until: dict[tuple[Hashable, Hashable], float] = {}
         self.keeps_order = True
         self.sent = self.lost = 0
