@@ -181,7 +181,7 @@ def test_documents(browser: Browser, client: Client) -> None:
     browser.query("city.find({$or: [{'size.people': {$gt: 1e5}}, {name: /^k/i}]}).sort({_id: -1})")
     browser.wait("documents", lambda: [row[:2] for row in browser.cells()] == [["2", "Köln"], ["1", "Ulm"]])
     browser.query("city.find({name: })")
-    browser.wait("error", lambda: "This is not complete" in browser.text())
+    browser.wait("error", lambda: "Something is missing here" in browser.text())
 
     ready(browser, "/#/data/main/public/city")
     browser.wait("documents", lambda: len(browser.cells()) == 2)

@@ -13,7 +13,7 @@ export interface CallOptions {
   signal?: AbortSignal;
 }
 
-/** Where a server is, and how one gets in. */
+/** A server's address, and the credentials for it. */
 export interface Target {
   address: string;
   key: string;
@@ -27,9 +27,8 @@ interface Waiting {
   reject(error: Error): void;
 }
 
-/** A session of the server: its calls run one after the other. ZeroMQ would connect again by itself, without a word:
- *  so a connection that was lost is closed, and another one goes on with the session. Calls that it sends again, with
- *  the numbers they had, take effect once. */
+/** A session on the server, whose calls run one after the other. ZeroMQ would reconnect silently, so a lost connection
+ * is closed, and a new one resumes the session. Calls that it resends under their old numbers take effect once. */
 export class Connection {
   readonly texts = new Map<string, { number: number; names: string[] }>(); // statements that the server knows
   isOpen = true;
@@ -45,7 +44,7 @@ export class Connection {
     }
   }
 
-  /** `session`, `last`: those of a connection that was lost, and the last of its calls that is done. */
+  /** To resume a lost connection, pass its `session` and the number of its `last` finished call. */
   static async to(
     { address, key, database, server }: Target, session: Buffer = randomBytes(16), last = 0,
   ): Promise<Connection> {
@@ -65,7 +64,7 @@ export class Connection {
     return connection;
   }
 
-  /** The answer without its number: a status, and what belongs to it. */
+  /** The answer without its number: a status and its fields. */
   call(name: string, parts: unknown[], options?: CallOptions): Promise<unknown[]> {
     return this.ask(++this.last, name, parts, options);
   }
@@ -117,7 +116,7 @@ export class Connection {
 
   private async watch(address: string): Promise<void> {
     for await (const event of this.socket.events) {
-      if (event.type === "handshake:error:auth") this.lose(`${address} has another key than ?server= says`);
+      if (event.type === "handshake:error:auth") this.lose(`${address} has a different key from ?server=`);
       if (event.type === "disconnect") this.lose("the server has closed the connection");
       if (event.type === "connect:retry") this.lose(`${address} does not answer`);
     }

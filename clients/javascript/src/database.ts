@@ -9,11 +9,11 @@ import { changes, documentEvents, live, type LiveUpdate, type RowBatch, type Sub
 const PORT = 8643;
 const RUN_MS = 30_000;
 const HOLD_MS = 1000;
-const TURNS = 1000; // after a conflict; then a function is tried without them
+const TURNS = 1000; // calls that take turns after a conflict; then a function runs without again
 
 export interface TransactionOptions {
   isolation?: "serializable" | "snapshot";
-  /** How long it is tried again after conflicts. */
+  /** How long conflicts are retried. */
   timeoutMs?: number;
 }
 
@@ -30,7 +30,7 @@ function poolOf(target: string): Pool {
   const url = new URL(target);
   const { server, ...others } = Object.fromEntries(url.searchParams);
   if (url.protocol !== "phantomdb:" || !url.hostname || Object.keys(others).length) {
-    throw new TypeError(`${target} is no address of a server: phantomdb://[KEY@]host[:port][/name][?server=KEY]`);
+    throw new TypeError(`${target} is not a server's address: phantomdb://[KEY@]host[:port][/name][?server=KEY]`);
   }
   return new Pool({
     address: `tcp://${url.hostname}:${url.port || PORT}`,
@@ -41,8 +41,8 @@ function poolOf(target: string): Pool {
 }
 
 export class Database extends Speaker {
-  private readonly turns = new Map<string, number>(); // that functions have left
-  private readonly slow = new Set<string>(); // functions for which others are not to wait
+  private readonly turns = new Map<string, number>(); // the turns that each function has left
+  private readonly slow = new Set<string>(); // functions that others must not wait for
 
   /** @internal */
   constructor(private readonly pool: Pool) { super(); }
@@ -55,9 +55,9 @@ export class Database extends Speaker {
   /** @internal */
   override giveBack(connection: Connection): void { this.pool.giveBack(connection); }
 
-  /** Calls `work` with a transaction and commits; rolls back when it throws. When the server was lost or after a
-   *  conflict it is called again; since a conflict it takes turns with itself, in other programs, too, and others wait
-   *  for it unless it takes long. */
+  /** Calls `work` with a transaction and commits; rolls back when it throws. It is retried after a conflict or a lost
+   * server. After a conflict its calls take turns across all programs, and other transactions wait for it unless it is
+   * slow. */
   async transaction<T>(work: (txn: Transaction) => Promise<T>, options: TransactionOptions = {}): Promise<T> {
     const deadline = Date.now() + (options.timeoutMs ?? RUN_MS);
     const name = String(work);
@@ -67,7 +67,7 @@ export class Database extends Speaker {
       const connection = await this.pool.reach();
       const txn = new Transaction(connection);
       const started = Date.now();
-      let committed: { result: T } | undefined; // or not: its answer tells
+      let committed: { result: T } | undefined; // set once the commit is sent
       try {
         const turn = left ? [lockOf(name), !this.slow.has(name)] : [];
         await connection.call("begin", [options.isolation ?? "serializable", ...turn]);
@@ -123,7 +123,7 @@ function lockOf(name: string): bigint {
   return createHash("sha256").update(name).digest().readBigInt64BE();
 }
 
-/** Everything or nothing, as if alone. */
+/** An atomic, isolated unit of work. */
 export class Transaction extends Speaker {
   private hasEnded = false;
 

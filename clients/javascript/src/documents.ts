@@ -24,7 +24,7 @@ export interface FindOptions {
 export interface FindOneAndOptions extends ChangeOptions {
   projection?: Record<string, unknown>;
   sort?: Sort;
-  /** The document as it was, or as it is; "before" unless given. */
+  /** Whether to return the document before or after the change; "before" by default. */
   returnDocument?: "before" | "after";
 }
 export interface IndexOptions {
@@ -66,7 +66,7 @@ function named(options: object): Record<string, unknown> {
       : name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`), value]));
 }
 
-/** Documents: iterate over them with `for await`, or take them all. Those of one snapshot, in pages. */
+/** The documents of one snapshot, fetched in pages: iterate with `for await`, or take them all. */
 export class Cursor<D> implements AsyncIterable<D> {
   /** @internal */
   constructor(private readonly speaker: Speaker, private readonly call: [string, ...unknown[]]) {}
@@ -74,7 +74,7 @@ export class Cursor<D> implements AsyncIterable<D> {
   async *[Symbol.asyncIterator](): AsyncIterator<D> {
     const [name, ...parts] = this.call;
     const [connection, answer] = await this.speaker.use(
-      async (used) => [used, await used.call(name, parts)] as const, ([, found]) => found[2] !== null);
+      async (used) => [used, await used.call(name, parts)] as const, ([, reply]) => reply[2] !== null);
     let [, page, rest] = answer as [string, D[], number | null];
     try {
       yield* page;

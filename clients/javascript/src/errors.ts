@@ -1,22 +1,22 @@
-/** What the server refuses, and why: `code` is for programs, `sqlstate` PostgreSQL's. */
+/** An error from the server: `code` is stable, `sqlstate` is PostgreSQL's code. */
 export class PhantomError extends Error {
   readonly code: string = "internal";
-  /** Whether the same may succeed when it is done again. */
+  /** Whether a retry may succeed. */
   readonly retry: boolean = false;
   readonly sqlstate?: string;
-  /** In the statement, from 1. */
+  /** The character in the statement, counted from 1. */
   readonly position?: number;
   readonly table?: string;
   readonly column?: string;
   readonly constraint?: string;
   readonly detail?: string;
-  /** Of documents: MongoDB's number of the error, and what its server would have answered. */
+  /** For document errors: MongoDB's error number, and what its server would have answered. */
   readonly number?: number;
   readonly details?: unknown;
 
-  constructor(given: { message: string; code: string }) {
-    super(given.message);
+  constructor(fields: { message: string; code: string }) {
+    super(fields.message);
     this.name = "PhantomError";
-    Object.assign(this, given);
+    Object.assign(this, fields);
   }
 }

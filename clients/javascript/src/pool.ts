@@ -4,11 +4,11 @@ import { Connection, isLost, type Target } from "./connection.js";
 import { PhantomError } from "./errors.js";
 
 const STATEMENTS_MAX = 10; // at a time; others wait for their turn
-const GO_ON_MS = 30_000; // for a server that was lost
+const GO_ON_MS = 30_000; // how long to wait for a lost server
 const PAUSE_MS = 200;
 const BEGIN = "BEGIN was rolled back, since other statements may run on another connection: use transaction()";
 
-/** The connections of one client. A transaction, a subscription and a cursor with more to come have one each. */
+/** The connections of one client. Each transaction, subscription and unfinished cursor holds one. */
 export class Pool {
   private readonly all = new Set<Connection>();
   private readonly idle: Connection[] = [];
@@ -18,7 +18,7 @@ export class Pool {
 
   constructor(private readonly target: Target) {}
 
-  /** One for the caller alone; giveBack() or close it. */
+  /** A connection for the caller alone, who must giveBack() or close it. */
   async take(): Promise<Connection> {
     for (let connection; (connection = this.idle.pop()); this.all.delete(connection)) {
       if (connection.isOpen) return connection;
@@ -26,8 +26,8 @@ export class Pool {
     return this.add(await Connection.to(this.target));
   }
 
-  /** take(), or with `before` one that goes on with its session behind the call `last`; waits for a server that was
-   *  lost. */
+  /** Like take(), but waits for a lost server. With `before` it resumes that connection's session after the call
+   * `last`. */
   async reach(before?: Connection, last?: number): Promise<Connection> {
     for (const deadline = Date.now() + GO_ON_MS; ; await sleep(PAUSE_MS)) {
       try {
@@ -50,8 +50,8 @@ export class Pool {
     else this.all.delete(connection);
   }
 
-  /** For calls that stand alone; when the server is lost, `work` does them again. `keeps`: whether the caller goes on
-   *  with the connection after them. */
+  /** Runs calls outside a transaction; `work` is repeated if the server is lost. `keeps` says whether the caller keeps
+   * the connection afterwards. */
   async use<T>(work: (connection: Connection) => Promise<T>, keeps?: (result: T) => boolean): Promise<T> {
     if (this.running >= STATEMENTS_MAX) await new Promise<void>((resolve) => this.queue.push(resolve));
     else this.running++;
@@ -74,7 +74,7 @@ export class Pool {
         }
       }
     } finally {
-      const next = this.queue.shift(); // it takes the place
+      const next = this.queue.shift(); // it inherits this turn
       if (next) next();
       else this.running--;
     }

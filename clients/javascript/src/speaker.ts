@@ -4,14 +4,14 @@ import { Collection } from "./documents.js";
 export type Parameters = readonly unknown[] | Record<string, unknown>;
 export type Row = Record<string, unknown>;
 
-/** What SQL gives. */
+/** The result of a SQL statement. */
 export class Result<R = Row> {
   constructor(
-    /** Of the columns; none for a statement that gives no rows. */
+    /** The column names; empty for a statement without rows. */
     readonly names: string[],
-    /** Each row as a list, also where two columns have one name. */
+    /** Each row as a list, which also works if two columns have the same name. */
     readonly values: unknown[][],
-    /** Rows that were given or changed; -1: it was no such statement. */
+    /** Rows returned or changed; -1 for other statements. */
     readonly rowCount: number,
     readonly tag: string,
     readonly notices: string[],
@@ -30,12 +30,12 @@ export interface GraphqlResult<D = Record<string, unknown>> {
 }
 
 export function objectOf(names: string[], row: unknown[]): Row {
-  return Object.fromEntries(names.map((name, place) => [name, row[place]]));
+  return Object.fromEntries(names.map((name, index) => [name, row[index]]));
 }
 
 /** What a database and a transaction have in common. */
 export abstract class Speaker {
-  /** @internal `keeps`: whether the caller goes on with the connection; then it is to giveBack() it. */
+  /** @internal `keeps` says whether the caller keeps the connection, and must then giveBack() it. */
   abstract use<T>(work: (connection: Connection) => Promise<T>, keeps?: (result: T) => boolean): Promise<T>;
   /** @internal */
   abstract giveBack(connection: Connection): void;
@@ -61,14 +61,14 @@ export abstract class Speaker {
 async function sql<R>(
   connection: Connection, text: string, parameters: Parameters, options?: CallOptions,
 ): Promise<Result<R>> {
-  const known = connection.texts.get(text);
-  const answer = known
-    ? await connection.call("run", [known.number, parameters], options)
+  const cached = connection.texts.get(text);
+  const answer = cached
+    ? await connection.call("run", [cached.number, parameters], options)
     : await connection.call("sql", [text, parameters], options);
-  const [, given, , rows, tag, rowCount, rest, notices, , number] = answer as
+  const [, sentNames, , rows, tag, rowCount, rest, notices, , number] = answer as
     [string, string[] | null, unknown, unknown[][] | null, string, number, number | null, string[], 0, number | null];
-  const names = given ?? known?.names ?? [];
-  if (known) known.names = names;
+  const names = sentNames ?? cached?.names ?? [];
+  if (cached) cached.names = names;
   else if (number !== null) connection.texts.set(text, { number, names });
   const values = rows ?? [];
   for (let isMore = rest !== null; isMore;) {

@@ -1,10 +1,10 @@
-/** What changes: the client asks for the next thing, and the server answers when there is one. So a slow client holds
- *  up nobody, and finds the sum of what happened when it comes. */
+/** Subscriptions: the client asks for the next item, and the server answers when there is one. So a slow client delays
+ * no one, and its next item covers all that happened meanwhile. */
 import { isLost } from "./connection.js";
 import type { Pool } from "./pool.js";
 import { objectOf, type Row } from "./speaker.js";
 
-const WAIT_S = 30; // of one question; then it is asked again
+const WAIT_S = 30; // the longest wait of one request, which is then repeated
 
 /** Iterate over it with `for await`; it ends with the loop. */
 export type Subscription<T> = AsyncGenerator<T, void, void>;
@@ -26,13 +26,13 @@ export interface RowChange<R = Row> {
 }
 
 export interface RowBatch {
-  /** From which another subscription goes on. */
+  /** Pass it as `since` to resume after this commit. */
   timestamp: number | bigint;
   changes: RowChange[];
 }
 
-/** Things, and what the server said of them at first. When it is lost, it is asked again with `parts`, in which the
- *  caller notes how far it is. */
+/** Yields each item with the server's description of the subscription. After a lost connection it subscribes again with
+ * `parts`, in which the caller records its position. */
 async function* subscribed(pool: Pool, kind: string, parts: unknown[]): AsyncGenerator<[any, any], void, void> {
   for (let isOver = false; !isOver;) {
     const connection = await pool.reach();
@@ -57,9 +57,9 @@ export async function* live<R>(pool: Pool, text: string, parameters: unknown): S
   let rows: R[] = [];
   for await (const [[timestamp, all, steps], [names]] of subscribed(pool, "live", [text, parameters])) {
     rows = all === null ? [...rows] : all.map((row: unknown[]) => objectOf(names, row));
-    for (const [, place, was, row] of steps) {
+    for (const [, index, was, row] of steps) {
       if (was !== null) rows.splice(was, 1);
-      if (row !== null) rows.splice(place, 0, objectOf(names, row) as R);
+      if (row !== null) rows.splice(index, 0, objectOf(names, row) as R);
     }
     yield { timestamp, rows };
   }
@@ -67,12 +67,12 @@ export async function* live<R>(pool: Pool, text: string, parameters: unknown): S
 
 export async function* changes(pool: Pool, tables: string[] | null, since: unknown): Subscription<RowBatch> {
   const parts = [tables, since];
-  for await (const [[timestamp, known, changed]] of subscribed(pool, "changes", parts)) {
+  for await (const [[timestamp, definitions, changed]] of subscribed(pool, "changes", parts)) {
     parts[1] = timestamp;
     yield {
       timestamp,
       changes: changed.map(([id, key, old, now]: [number, unknown[], unknown[] | null, unknown[] | null]) => {
-        const [, table, columns] = known.find(([number]: [number]) => number === id);
+        const [, table, columns] = definitions.find(([number]: [number]) => number === id);
         const names = columns.map(([name]: [string]) => name);
         return { table, key, old: old && objectOf(names, old), new: now && objectOf(names, now) };
       }),

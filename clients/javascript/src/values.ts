@@ -1,7 +1,7 @@
 /** Values as bytes and back: MessagePack, with the extension types of docs/protocol.md.
  *
- *  What JavaScript has no type for is text, as node-postgres has it: decimals, dates, times, UUIDs. Whole numbers are
- *  numbers while they are exact, else bigint. */
+ * Types that JavaScript lacks are text, as in node-postgres: decimals, dates, times, UUIDs. Integers are numbers if
+ * that is exact, otherwise bigint. */
 import { Decoder, Encoder, ExtData } from "@msgpack/msgpack";
 
 const DECIMAL = 1, DATE = 2, TIME = 3, TIMESTAMP = 4, TIMESTAMPTZ = 5, INTERVAL = 6, UUID = 7, JSON_NULL = 8,
@@ -9,7 +9,7 @@ const DECIMAL = 1, DATE = 2, TIME = 3, TIMESTAMP = 4, TIMESTAMPTZ = 5, INTERVAL 
 const DAY_MS = 86_400_000;
 const REGEX_IN_BSON = 0x0b;
 
-/** A moment: a Date that keeps its microseconds, 0 to 999 behind the milliseconds. */
+/** A Date that also keeps the microseconds, 0 to 999, after its milliseconds. */
 export class Timestamp extends Date {
   constructor(milliseconds: number, readonly microseconds = 0) {
     super(milliseconds);
@@ -30,7 +30,7 @@ export class ObjectId {
   equals(other: unknown): boolean { return String(other) === this.hex; }
 }
 
-/** Another value of documents, as the BSON document {"": value}: for `deserialize(...)[""]` of npm's bson. */
+/** Any other BSON value, as the document {"": value}; decode it with `deserialize(...)[""]` of npm's bson. */
 export class Bson {
   constructor(readonly bytes: Uint8Array) {}
 }
@@ -61,12 +61,12 @@ function bsonToValue(data: Uint8Array): RegExp | Bson {
     const [source, flags] = Buffer.from(data.subarray(6)).toString().split("\0");
     try {
       return new RegExp(source!, flags);
-    } catch { /* of another language */ }
+    } catch { /* not valid in JavaScript */ }
   }
   return new Bson(data);
 }
 
-// infinity, which is JavaScript's own here, as in other clients of PostgreSQL
+// The encodings of infinity, which becomes JavaScript's Infinity, as in other PostgreSQL clients.
 const LAST_DAY = 2 ** 31 - 1;
 const LAST_MOMENT = 2n ** 63n - 1n;
 
@@ -146,11 +146,11 @@ export function decode(data: Uint8Array): unknown {
   return exact(decoder.decode(data));
 }
 
-/** The decoder makes bigints of all that has 64 bits; those that a number holds exactly become numbers again. */
+/** The decoder turns every 64-bit integer into a bigint; those that a number holds exactly become numbers again. */
 function exact(value: unknown): unknown {
   if (typeof value === "bigint") return BigInt.asIntN(54, value) === value ? Number(value) : value;
   if (Array.isArray(value)) {
-    value.forEach((item, place) => { value[place] = exact(item); });
+    value.forEach((item, index) => { value[index] = exact(item); });
   } else if (value !== null && typeof value === "object" && Object.getPrototypeOf(value) === Object.prototype) {
     const fields = value as Record<string, unknown>;
     for (const name in fields) fields[name] = exact(fields[name]);

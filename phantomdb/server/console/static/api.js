@@ -24,7 +24,7 @@ export const numeral = text => String(Number(text)) !== text && /^-?\d/.test(tex
 export const parse = text => JSON.parse(text, (_name, value, context) =>
     typeof value === "number" && context?.source !== undefined ? numeral(context.source) : value)
 
-/** `position`: of a character in the text that was sent, from 1, where the server names one. */
+/** An error from the server. `position` is the character in the sent text, counted from 1, if the server names one. */
 export class Failure extends Error {
     constructor({code, message, position, detail, hint}, status) {
         super([message, detail, hint].filter(Boolean).join("\n"))
@@ -36,7 +36,7 @@ const KEY = "phantomdb.key"
 export const key = () => sessionStorage.getItem(KEY)
 let asking = null
 
-/** The response to a request; a body that is text or a file goes as it is. Failure; AbortError. */
+/** The response to a request; a text or file body is sent unchanged. Throws Failure or AbortError. */
 async function send(method, path, body, signal, accept = "application/json") {
     const headers = {Accept: accept}, isFile = body instanceof Blob
     if (body !== undefined) headers["Content-Type"] = isFile ? "application/octet-stream" : "application/json"
@@ -57,13 +57,13 @@ async function send(method, path, body, signal, accept = "application/json") {
 const unanswered = error => error.name === "AbortError" ? error
     : new Failure({code: "unreachable", message: "The server does not answer. Is it still running?"}, 0)
 
-/** An answer that is a file, as it comes. Failure. */
+/** The response for an answer that is a file, unread. Throws Failure. */
 export async function download(path, body, accept) {
     const response = await send("POST", path, body, undefined, accept)
     return response.ok ? response : read(response)
 }
 
-/** The answer to a request. Failure; AbortError. */
+/** The answer to a request. Throws Failure or AbortError. */
 export const request = async (method, path, body, signal) => read(await send(method, path, body, signal))
 
 async function read(response) {
@@ -82,7 +82,7 @@ async function read(response) {
     return answer
 }
 
-/** The key stays in this tab, and goes with it. */
+/** The key is stored for this tab only. */
 function askForKey(isRefused) {
     return new Promise((resolve, reject) => {
         const input = element("input", {type: "password", autocomplete: "off", required: true, id: "key"})
@@ -90,16 +90,16 @@ function askForKey(isRefused) {
             sessionStorage.setItem(KEY, input.value)
             resolve()
         }}, element("label", {for: "key"}, isRefused
-            ? "The server does not know this key, or no longer. Which one is it?" : "This server wants a key."), input,
+            ? "The server does not accept this key. Enter another one." : "This server requires a key."), input,
         element("button", {class: "main"}, "Go on"))
-        const shown = dialog("Key", form)
+        const keyDialog = dialog("Key", form)
         const refusal = new Failure({code: "unauthorized", message: "No key given."}, 401)
-        shown.addEventListener("close", () => reject(refusal))
+        keyDialog.addEventListener("close", () => reject(refusal))
         input.focus()
     })
 }
 
-/** A statement that is refused if it would change something. It must be alone: another could end the transaction. */
+/** A statement that is refused if it would write. It must be a single one: another could end the transaction. */
 export const onlyReading = sql => `SET TRANSACTION READ ONLY;\n${sql}`
 
 /** The answer to a statement. `onlyReads`: it may not change anything. */

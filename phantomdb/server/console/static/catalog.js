@@ -1,4 +1,4 @@
-// What there is: databases with their tables, collections and views. The list at the side, and names for the editor.
+// The catalog: databases with their tables, collections and views, for the sidebar and the editor's completion.
 
 import {request} from "./api.js"
 import {announce, button, element} from "./dom.js"
@@ -53,7 +53,7 @@ export const addressOf = ({database, schema, name}, filter) =>
 
 const short = new Intl.NumberFormat("en", {notation: "compact", maximumFractionDigits: 1})
 
-/** The list at the side: type to find, arrows to move, Enter to open. */
+/** The sidebar: type to find, arrows to move, Enter to open. */
 export class CatalogList {
     constructor(host, catalog) {
         this.catalog = catalog
@@ -87,21 +87,21 @@ export class CatalogList {
 
     show(address = this.address) {
         this.address = address
-        const wanted = this.input.value.trim().toLowerCase()
+        const search = this.input.value.trim().toLowerCase()
         const several = this.catalog.databases.length > 1
         const groups = []
         for (const database of this.catalog.databases) {
             for (const [kind, title] of Object.entries(KINDS)) {
-                const found = database.relations.filter(relation =>
-                    relation.kind === kind && relation.name.toLowerCase().includes(wanted))
-                if (!found.length) continue
+                const matches = database.relations.filter(relation =>
+                    relation.kind === kind && relation.name.toLowerCase().includes(search))
+                if (!matches.length) continue
                 const heading = several ? `${database.name}: ${title.toLowerCase()}` : title
-                groups.push(element("h2", {}, heading), element("ul", {"aria-label": heading}, found.map(relation =>
+                groups.push(element("h2", {}, heading), element("ul", {"aria-label": heading}, matches.map(relation =>
                     element("li", {}, this.#link(relation)))))
             }
         }
         if (!groups.length) groups.push(element("p", {class: "empty"}, !this.catalog.isRead
-            ? "The server has not told what there is." : wanted ? "Nothing has this name."
+            ? "The catalog could not be read." : search ? "Nothing has this name."
                 : element("a", {href: "#/new"}, "No tables yet. Make the first.")))
         this.list.replaceChildren(...groups)
     }

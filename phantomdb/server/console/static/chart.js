@@ -1,13 +1,13 @@
-// Rows as a picture: the kind follows from the types of the columns, and can be changed.
+// Rows as a chart. The column types decide its kind, which the user can change.
 //
-//     moments on the left     lines over time          words     bars, one for each row          else     points
+//     a time column: lines over time          a text column: a bar for each row          otherwise: points
 
 import uPlot from "./vendor/uPlot.js"
 import {element} from "./dom.js"
 import {isMoment, isNumeric, lineOf} from "./values.js"
 
 const ROWS_MAX = 10_000, BARS_MAX = 60, SERIES_MAX = 6
-const STEPS = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000]     // from one name of a bar to the next
+const STEPS = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000]     // steps between labelled bars
 const KINDS = {bars: "Bars", lines: "Lines", points: "Points"}
 
 const numberOf = value => value === null || value === undefined || value === "" ? null
@@ -17,7 +17,7 @@ export const chartable = (columns, rows) => rows.length > 1 && numbers(columns).
 
 const numbers = columns => columns.filter(column => isNumeric(column.type))
 
-/** What fits best: {kind, x, y}: columns' names. */
+/** The chart that fits best: {kind, x, y}, where x is a column and y a list of them. */
 export function proposal(columns, rows) {
     const measures = numbers(columns)
     const moment = columns.find(column => isMoment(column.type))
@@ -26,16 +26,17 @@ export function proposal(columns, rows) {
     if (moment) return {kind: "lines", x: moment, y: measures}
     if (word && rows.length <= BARS_MAX) return {kind: "bars", x: word, y: measures.slice(0, 1)}
     if (measures.length === 1) return {kind: rows.length <= BARS_MAX ? "bars" : "lines", x: null, y: measures}
-    // A few whole numbers that rise, such as years: something is counted for each.
-    const [x] = measures, places = rows.map(row => numberOf(row[columns.indexOf(x)]))
-    const rises = places.every((place, at) => Number.isInteger(place) && (at === 0 || place > places[at - 1]))
+    // A few rising integers, such as years, suggest a count for each.
+    const [x] = measures, positions = rows.map(row => numberOf(row[columns.indexOf(x)]))
+    const rises = positions.every((position, at) =>
+        Number.isInteger(position) && (at === 0 || position > positions[at - 1]))
     if (rises && rows.length <= BARS_MAX) return {kind: "bars", x, y: without(x).slice(0, 1)}
     return {kind: rises ? "lines" : "points", x, y: without(x).slice(0, rises ? SERIES_MAX : 1)}
 }
 
-const ALL = "*"                      // of the numbers
+const ALL = "*"                      // all numeric columns
 
-/** `view`: {kind, across, up}: what was chosen before, where that fits; `choose` is called with what is chosen now. */
+/** `view` is the earlier choice {kind, across, up}, used where it fits; `choose` is called with each new choice. */
 export function chart(columns, rows, view, choose) {
     const measures = numbers(columns), proposed = proposal(columns, rows)
     const named = (name, some) => some.find(column => column.name === name)
@@ -43,7 +44,7 @@ export function chart(columns, rows, view, choose) {
         x: view.across === "" ? null : named(view.across, columns) ?? proposed.x}
     const others = measures.filter(column => column !== chosen.x), up = named(view.up, measures)
     chosen.y = view.up === ALL && others.length ? others : up ? [up] : proposed.y
-    const place = element("div", {class: "plot"})
+    const host = element("div", {class: "plot"})
     const choice = (label, options, value, change) => {
         const select = element("select", {"aria-label": label, onchange: () => {
                 change(select.value)
@@ -67,64 +68,65 @@ export function chart(columns, rows, view, choose) {
     let plot
     const draw = () => {
         plot?.destroy()
-        plot = drawn(place, columns, rows.slice(0, ROWS_MAX), chosen)
+        plot = drawn(host, columns, rows.slice(0, ROWS_MAX), chosen)
     }
     const sized = new ResizeObserver(() => {
-        if (!place.isConnected) return
+        if (!host.isConnected) return
         if (!plot) draw()
-        else plot.setSize(sizeOf(place))
+        else plot.setSize(sizeOf(host))
     })
-    sized.observe(place)
-    const repaint = () => place.isConnected ? draw() : removeEventListener("themechange", repaint)
+    sized.observe(host)
+    const repaint = () => host.isConnected ? draw() : removeEventListener("themechange", repaint)
     addEventListener("themechange", repaint)
-    return element("figure", {class: "chart"}, controls, place)
+    return element("figure", {class: "chart"}, controls, host)
 }
 
 const LEGEND_HEIGHT = 34
-const sizeOf = place => ({width: place.clientWidth, height: Math.max(place.clientHeight - LEGEND_HEIGHT, 120)})
+const sizeOf = host => ({width: host.clientWidth, height: Math.max(host.clientHeight - LEGEND_HEIGHT, 120)})
 
-/** A canvas does not know the page's variables: an element tells what a colour is now. */
-function colourOf(place, name) {
-    const probe = place.appendChild(element("i"))
+/** A canvas cannot use CSS variables, so a probe element resolves the colour. */
+function colourOf(host, name) {
+    const probe = host.appendChild(element("i"))
     probe.style.color = `var(${name})`
     const {color} = getComputedStyle(probe)
     probe.remove()
     return color
 }
 
-function drawn(place, columns, rows, {kind, x, y}) {
-    const colour = name => colourOf(place, name)
+function drawn(host, columns, rows, {kind, x, y}) {
+    const colour = name => colourOf(host, name)
     const series = y.slice(0, SERIES_MAX), from = columns.indexOf(x)
     const isTime = isMoment(x?.type)
-    // Words, and whatever carries a bar, stand side by side; numbers and moments where they belong.
+    // Text values and bars are evenly spaced; numbers and times go on a scale.
     const isPlaced = kind !== "bars" && x && (isTime || isNumeric(x.type))
-    const points = rows.map((row, at) => ({row, place: isPlaced ? placeOf(row[from], isTime) : at}))
-        .filter(({place}) => place !== null).sort((a, b) => a.place - b.place)
-    const lines = points.map(({row, place}) => [place, ...series.map(column => numberOf(row[columns.indexOf(column)]))])
+    const points = rows.map((row, at) => ({row, position: isPlaced ? positionOf(row[from], isTime) : at}))
+        .filter(({position}) => position !== null).sort((a, b) => a.place - b.place)
+    const lines = points.map(({row, position}) =>
+        [position, ...series.map(column => numberOf(row[columns.indexOf(column)]))])
     const label = at => points[at] ? (x ? lineOf(points[at].row[from], x.type) : String(at + 1)) : ""
     const shortened = at => { const text = label(at); return text.length > 14 ? `${text.slice(0, 13)}…` : text }
 
-    const font = `12px ${getComputedStyle(place).fontFamily}`
+    const font = `12px ${getComputedStyle(host).fontFamily}`
     const axis = {stroke: colour("--quiet"), grid: {stroke: colour("--line"), width: 1}, ticks: {show: false}, font}
     const options = {
-        ...sizeOf(place),
+        ...sizeOf(host),
         scales: {x: {time: isPlaced && isTime, range: isPlaced ? undefined : [-0.6, rows.length - 0.4]},
             y: {range: kind === "bars" ? fromZero : undefined}},
         axes: [{...axis, grid: {show: false}, ...isPlaced ? {} : {space: 90, incrs: STEPS,
-            values: (_plot, places) => places.map(shortened)}}, {...axis, size: 64}],
+            values: (_plot, positions) => positions.map(shortened)}}, {...axis, size: 64}],
         tzDate: seconds => uPlot.tzDate(new Date(seconds * 1000), "UTC"),
-        series: [{label: x?.name ?? "row", value: (_plot, _place, _series, at) => at === null ? "–" : label(at)},
+        series: [{label: x?.name ?? "row", value: (_plot, _position, _series, at) => at === null ? "–" : label(at)},
             ...series.map((column, at) => look(kind, column.name, colour(`--series-${at + 1}`), at, series.length))],
         cursor: {points: {show: kind !== "bars"}, drag: {x: false, y: false}},
     }
-    // One pass over the columns instead of the rows, as uPlot wants them.
-    const plot = new uPlot(options, options.series.map((_one, at) => lines.map(line => line[at])), place)
+    // uPlot wants the data by column.
+    const plot = new uPlot(options, options.series.map((_one, at) => lines.map(line => line[at])), host)
     plot.root.setAttribute("role", "img")
     plot.root.setAttribute("aria-label", spoken(kind, x, series, lines))
     return plot
 }
 
-/** The length of a bar is its value. */
+/** The axis includes zero, so that a bar's length is its value. */
 function fromZero(_plot, least, most) {
     const room = 0.05 * (Math.max(most, 0) - Math.min(least, 0)) || 1
     return [least < 0 ? least - room : 0, most > 0 ? most + room : 0]
@@ -138,19 +140,19 @@ function look(kind, label, colour, at, of) {
     }
     const width = 0.72 / of
     const paths = uPlot.paths.bars({radius: 0.08, disp: {
-        x0: {unit: 1, values: plot => plot.data[0].map(place => place - 0.36 + at * width)},
+        x0: {unit: 1, values: plot => plot.data[0].map(position => position - 0.36 + at * width)},
         size: {unit: 1, values: () => [width]},
     }})
     return {label, stroke: colour, fill: colour, width: 0, points: {show: false}, paths}
 }
 
-const placeOf = (value, isTime) => {
+const positionOf = (value, isTime) => {
     if (!isTime) return numberOf(value)
     const moment = Date.parse(value)
     return Number.isNaN(moment) ? null : moment / 1000
 }
 
-/** The table beside it has every value; this says what the picture is of. */
+/** A summary of the chart for screen readers; the table has every value. */
 function spoken(kind, x, series, lines) {
     const ranges = series.map((column, at) => {
         const values = lines.map(line => line[at + 1]).filter(value => value !== null)

@@ -31,12 +31,12 @@ export class Documents {
     }
 
     async #search(filter, sorted) {
-        const {readQuery} = await import("./documents.js")               // with a parser, for those who need it
+        const {readQuery} = await import("./documents.js")               // lazily, as it loads a parser
         return {...filter ? readQuery(`c.find(${filter})`).body : {},
             sort: sorted ? {[sorted.name]: sorted.isDescending ? -1 : 1} : {_id: 1}}
     }
 
-    /** All of it, as a request whose answer is a file. */
+    /** The request that returns all documents as a file. */
     async file({filter, sorted, hidden}) {
         const search = await this.#search(filter, sorted)
         if (hidden.length) search.projection ??= Object.fromEntries(hidden.map(name => [name, 0]))
@@ -45,7 +45,7 @@ export class Documents {
 
     // ---------------------------------------------------------------- conditions, by a click
 
-    /** The condition, and that a field has this value; `isNot`: that it has not. */
+    /** The filter, extended by the test that a field has this value or, with `isNot`, does not. */
     only(filter, {name}, value, isNot = false) {
         const test = `${JSON.stringify(name)}: ${JSON.stringify(isNot ? {$ne: value} : value)}`
         const [, before] = /^\{(.*)\}$/s.exec(filter) ?? []
@@ -54,7 +54,7 @@ export class Documents {
                 : `{$and: [${filter}, {${test}}]}`
     }
 
-    /** The most frequent values of a field, with how often they are there. */
+    /** The most frequent values of a field, with their counts. */
     async values({name}, filter, limit, signal) {
         const {filter: $match = {}} = await this.#search(filter)
         const {documents} = await request("POST", `${this.path}/aggregate`, {pipeline: [{$match},
@@ -73,7 +73,7 @@ export class Documents {
         } catch {
             throw new Error('A value of a document is written as JSON: "text", 12, true, {"a": 1}.')
         }
-        // By these operators a name may have dots and dollars in it.
+        // These operators allow dots and dollars in a field's name.
         const field = {field: {$literal: name}, input: "$$ROOT"}
         const isSame = {$eq: row[at] === undefined ? [{$type: {$getField: field}}, "missing"]
             : [{$getField: field}, {$literal: row[at]}]}
@@ -86,10 +86,10 @@ export class Documents {
     }
 
     async #again(_id) {
-        const {documents: [found]} = await request("POST", `${this.path}/find`, {filter: {_id: {$eq: _id}}, limit: 1})
-        if (!found) throw isGone
-        const row = this.columns.map(({name}) => found[name])
-        row.document = found
+        const {documents: [current]} = await request("POST", `${this.path}/find`, {filter: {_id: {$eq: _id}}, limit: 1})
+        if (!current) throw isGone
+        const row = this.columns.map(({name}) => current[name])
+        row.document = current
         return row
     }
 
@@ -112,9 +112,9 @@ export class Documents {
             request("POST", `${this.path}/insert_one`, `{"document": ${text}}`), "Add", null, done).focus()
     }
 
-    /** The text goes as it was written, so that no number loses digits. */
-    #edit(title, found, write, label, remove, done) {
-        const editor = new Editor({label: "Document", text: JSON.stringify(found, null, 2)})
+    /** The text is sent as it was typed, so that no number loses digits. */
+    #edit(title, initial, write, label, remove, done) {
+        const editor = new Editor({label: "Document", text: JSON.stringify(initial, null, 2)})
         editor.speak("documents", {relations: []}, "Document")
         dialog(title, editor.element, actions({[label]: () => {
             JSON.parse(editor.text)

@@ -1,6 +1,6 @@
-// Columns of a grid: which are there, how wide they are, and which stay in view while the others move.
+// The columns of a grid: their widths, and which of them stay in view when it scrolls.
 //
-// Those of the key come first and stay. In a narrow window they have less than half of it: others are seen, too.
+// Key columns come first and stay in view. They take less than half of the window, so that others are visible too.
 
 import {element} from "./dom.js"
 import {lineOf} from "./values.js"
@@ -8,26 +8,26 @@ import {lineOf} from "./values.js"
 const MEASURED = 60                  // rows that decide the width of a column
 const WIDTH_MIN = 6, WIDTH_MAX = 38  // of a column as it is first shown, in characters
 const NARROWEST = 4
-const STAYING = 0.45                 // part of the window that columns may have which stay in view
-const STAYING_MAX = 3                // as grid.css knows them
+const STAYING = 0.45                 // the share of the window for columns that stay in view
+const STAYING_MAX = 3                // as many as grid.css has rules for
 const PADDING_PX = 26                // of a cell, with its line
 
 export class Columns {
-    /** `table` is laid out inside of `frame`. `resized(column, characters)`: somebody has chosen a width. */
+    /** `table` is laid out inside `frame`. `resized(column, characters)` is called when the user has set a width. */
     constructor(table, frame, resized) {
         Object.assign(this, {table, frame, resized})
         this.group = element("colgroup")
         table.append(this.group)
-        new ResizeObserver(() => this.columns && this.#place()).observe(frame)
+        new ResizeObserver(() => this.columns && this.#layOut()).observe(frame)
     }
 
-    /** `widths`: those that were chosen, by name. */
+    /** `widths` has those that the user has set, by name. */
     show(columns, rows, first, {widths = {}, more = 0} = {}) {
         this.columns = columns
         this.widths = columns.map((column, at) => widths[column.name] ?? this.#fitting(column, at, rows, more))
         this.number = Math.max(4, String(first + rows.length).length + 1)
         this.group.replaceChildren(element("col"), ...columns.map(() => element("col")))
-        this.#place()
+        this.#layOut()
     }
 
     #fitting(column, at, rows, more) {
@@ -36,8 +36,8 @@ export class Columns {
         return Math.min(Math.max(width, WIDTH_MIN), WIDTH_MAX)
     }
 
-    /** Widths in pixels, and where those columns begin that stay. */
-    #place() {
+    /** Sets the widths in pixels, and the offsets of the columns that stay in view. */
+    #layOut() {
         const {group, table, frame} = this, letter = this.#letter()
         const pixels = [this.number, ...this.widths].map(width => Math.ceil(width * letter) + PADDING_PX)
         const room = frame.clientWidth * STAYING
@@ -66,17 +66,17 @@ export class Columns {
 
     widen(at, characters) {
         this.widths[at] = Math.max(NARROWEST, Math.round(this.widths[at] + characters))
-        this.#place()
+        this.#layOut()
         this.resized?.(this.columns[at], this.widths[at])
     }
 
-    /** What one takes hold of, to make a column wider. */
+    /** The handle for resizing a column. */
     edge(at) {
         let from, width
         const set = event => {
-            const given = width + (event.clientX - from) / this.#letter()
-            this.widths[at] = Math.max(NARROWEST, Math.round(given))
-            this.#place()
+            const dragged = width + (event.clientX - from) / this.#letter()
+            this.widths[at] = Math.max(NARROWEST, Math.round(dragged))
+            this.#layOut()
         }
         return element("span", {class: "edge", "aria-hidden": "true", onclick: event => event.stopPropagation(),
             onpointerdown: event => {

@@ -1,8 +1,8 @@
-// The page of one table, collection or view: its rows, page by page, to look at and to change; and how it is made.
+// The page of one table, collection or view: its rows, page by page, to read and edit, and its structure.
 //
 //     the address --> View --> what is read --> the grid
 //          ^                                       |
-//          '----------- a click says otherwise ----'
+//          '----------- a click changes it --------'
 
 import {addressOf} from "./catalog.js"
 import {Documents} from "./collection.js"
@@ -17,7 +17,7 @@ import {lineOf} from "./values.js"
 import {View} from "./view.js"
 
 const PAGE = 100                     // rows
-const PAUSE_MS = 250                 // between looks at a table that changes
+const PAUSE_MS = 250                 // between reloads of a table that changes
 const VALUES = 8                     // of a column, to choose from
 const whole = new Intl.NumberFormat("en")
 const clock = new Intl.DateTimeFormat(undefined, {timeStyle: "short"})
@@ -77,20 +77,21 @@ export class DataPage {
         if (isFirst && this.relation.database === "main") this.follow(remembered.get("live", true))
     }
 
-    /** To another view of the table; it is shown when the address has changed. `again`: also if it is the same. */
+    /** Navigates to another view of the table, which is shown once the address changes. `again`: reload if it is the
+     * same. */
     go(parts, again = false) {
         const address = addressOf(this.relation) + this.view.with(parts)
         if (address !== location.hash) location.hash = address
         else if (again) this.load()
     }
 
-    /** What changes nothing but looks: Back does not stop at it. */
+    /** Records a cosmetic change without adding a history entry. */
     #keep(parts) {
         this.view = this.view.with(parts)
         history.replaceState(null, "", addressOf(this.relation) + this.view)
     }
 
-    /** The page is going. */
+    /** Called when the user leaves the page. */
     leave() { this.following?.abort() }
 
     // ---------------------------------------------------------------- columns
@@ -105,19 +106,19 @@ export class DataPage {
         const sort = isDescending => this.go({offset: 0, sorted: {name: column.name, isDescending}})
         const values = element("div", {role: "group", "aria-label": "Only rows with"},
             element("p", {}, "Only rows with …"))
-        const shown = menu(anchor, column.name,
+        const popup = menu(anchor, column.name,
             item("Sort upwards", () => sort(false), {note: "↑"}), item("Sort downwards", () => sort(true), {note: "↓"}),
             sorted && item("Do not sort", () => this.go({sorted: null})),
             item("Hide", () => this.go({hidden: [...hidden, column.name]})),
             item("Wider", () => this.grid.layout.widen(at, 10), {note: "Shift-→"}),
             item("Narrower", () => this.grid.layout.widen(at, -10), {note: "Shift-←"}), values)
-        shown.addEventListener("toggle", event => { if (event.newState === "closed") stopped.abort() })
+        popup.addEventListener("toggle", event => { if (event.newState === "closed") stopped.abort() })
         try {
-            const found = await this.source.values(column, filter, VALUES, stopped.signal)
+            const frequent = await this.source.values(column, filter, VALUES, stopped.signal)
             const label = value => value === null ? "null" : lineOf(value, column.type) || "“”"
-            values.append(...found.map(([value, count]) => item(label(value), () => this.only(column, value),
+            values.append(...frequent.map(([value, count]) => item(label(value), () => this.only(column, value),
                 {note: whole.format(count), class: value === null && "null"})))
-            if (!found.length) values.remove()
+            if (!frequent.length) values.remove()
         } catch (error) {
             if (error.name !== "AbortError") values.append(element("p", {}, error.message))
         }
@@ -179,18 +180,19 @@ export class DataPage {
             const {columns, rows} = await this.source.read({offset, limit: PAGE + 1, filter, sorted,
                 signal: loading.signal})
             const hasMore = rows.length > PAGE
-            this.places = columns.map((_column, at) => at).filter(at => !view.hidden.includes(columns[at].name))
-            const shown = this.places.map(at => columns[at]), found = rows.slice(0, PAGE).map(row => this.#shown(row))
-            const names = shown.map(({name}) => name).join()
-            if (isRenewal && names === this.names) this.grid.renew(found)
-            else this.grid.show(shown, found, {first: offset + 1, sorted, widths})
+            this.positions = columns.map((_column, at) => at).filter(at => !view.hidden.includes(columns[at].name))
+            const visible = this.positions.map(at => columns[at])
+            const page = rows.slice(0, PAGE).map(row => this.#visible(row))
+            const names = visible.map(({name}) => name).join()
+            if (isRenewal && names === this.names) this.grid.renew(page)
+            else this.grid.show(visible, page, {first: offset + 1, sorted, widths})
             this.names = names
             this.problem.textContent = ""
             this.back.disabled = offset === 0
             this.next.disabled = !hasMore
             this.hidden.hidden = !view.hidden.length
             this.hidden.textContent = `${view.hidden.length} hidden`
-            this.facts.textContent = this.#sentence(offset, found.length, hasMore)
+            this.facts.textContent = this.#sentence(offset, page.length, hasMore)
             if (takesFocus) this.grid.body.querySelector("td")?.focus()
         } catch (error) {
             if (error.name !== "AbortError") this.problem.textContent = error.message
@@ -205,14 +207,14 @@ export class DataPage {
         return `${whole.format(offset + 1)}–${whole.format(last)}${total}`
     }
 
-    /** Of a row what is not hidden. */
-    #shown(row) { return Object.assign(this.places.map(at => row[at]), {whole: row}) }
+    /** The cells of a row that are not hidden. */
+    #visible(row) { return Object.assign(this.positions.map(at => row[at]), {whole: row}) }
 
     async #save(number, column, text) {
         try {
-            return this.#shown(await this.source.save(this.grid.rows[number].whole, this.places[column], text))
+            return this.#visible(await this.source.save(this.grid.rows[number].whole, this.positions[column], text))
         } catch (error) {
-            if (error.row) error.row = this.#shown(error.row)
+            if (error.row) error.row = this.#visible(error.row)
             throw error
         }
     }

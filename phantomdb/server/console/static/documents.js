@@ -2,12 +2,12 @@
 //
 //     text --> syntax tree of JavaScript --> {path, body} of a request
 //
-// Nothing is run: only literals are taken, and anything else is an error with its place.
+// Nothing is executed: only literals are accepted, and anything else is an error with its position.
 
 import {javascriptLanguage} from "./vendor/codemirror-javascript.js"
 import {numeral} from "./api.js"
 
-// Arguments by their place; a last object may name more of them, as {upsert: true}.
+// The positional arguments of each method; a final object may name more, such as {upsert: true}.
 const ARGUMENTS = {
     find: ["filter", "projection"], find_one: ["filter", "projection"], aggregate: ["pipeline"],
     distinct: ["key", "filter"], count_documents: ["filter"], estimated_document_count: [],
@@ -37,7 +37,7 @@ const snake = name => name.replace(/[A-Z]/g, letter => `_${letter.toLowerCase()}
 export function readQuery(text) {
     const tree = javascriptLanguage.parser.parse(text)
     tree.iterate({enter(node) {
-        if (node.type.isError) throw new Misread("This is not complete, or there is something too much here.", node)
+        if (node.type.isError) throw new Misread("Something is missing here, or does not belong here.", node)
     }})
     const read = node => text.slice(node.from, node.to)
     const statements = children(tree.topNode)
@@ -74,13 +74,13 @@ export function readQuery(text) {
     return {collection, method, body, path: `/collections/${encodeURIComponent(collection)}/${method}`}
 }
 
-/** Members of a node that mean something: no brackets, no commas. */
+/** The meaningful children of a node: no brackets, no commas. */
 function children(node) {
-    const found = []
+    const nodes = []
     for (let child = node?.firstChild; child; child = child.nextSibling) {
-        if (/^([A-Z]|null$)/.test(child.name) && !/Comment$/.test(child.name)) found.push(child)
+        if (/^([A-Z]|null$)/.test(child.name) && !/Comment$/.test(child.name)) nodes.push(child)
     }
-    return found
+    return nodes
 }
 
 /** cities, db.cities, db["my cities"] */
@@ -110,29 +110,31 @@ function value(node, read) {
     }
     case "ArrayExpression": return children(node).map(item => value(item, read))
     case "ObjectExpression": return Object.fromEntries(children(node).map(property => {
-        const [name, given] = [property.firstChild, property.lastChild]
-        if (property.name !== "Property" || name === given) throw new Misread("Write name: value here.", property)
-        return [name.name === "String" ? string(read(name)) : read(name), value(given, read)]
+        const [name, content] = [property.firstChild, property.lastChild]
+        if (property.name !== "Property" || name === content) throw new Misread("Write name: value here.", property)
+        return [name.name === "String" ? string(read(name)) : read(name), value(content, read)]
     }))
     case "UnaryExpression":
         if (node.lastChild.name === "Number" && text.startsWith("-")) return numeral(`-${read(node.lastChild)}`)
         break
     case "NewExpression": case "CallExpression": {
-        const [name, given] = [node.getChild("VariableName"), children(node.getChild("ArgList"))]
-        if (name && given.length < 2 && MOMENTS.includes(read(name))) return moment(given[0], node, read)
-        if (name && given.length === 1 && WRAPPED[read(name)]) return {[WRAPPED[read(name)]]: value(given[0], read)}
+        const [name, parameters] = [node.getChild("VariableName"), children(node.getChild("ArgList"))]
+        if (name && parameters.length < 2 && MOMENTS.includes(read(name))) return moment(parameters[0], node, read)
+        if (name && parameters.length === 1 && WRAPPED[read(name)]) {
+            return {[WRAPPED[read(name)]]: value(parameters[0], read)}
+        }
     }
     }
     throw new Misread("Only values can stand here: text, numbers, objects, arrays, ObjectId(...), ISODate(...).", node)
 }
 
-/** As MongoDB's shell reads it: without a zone it is UTC, without anything it is now. */
-function moment(given, node, read) {
-    const written = given && value(given, read)
+/** As in MongoDB's shell: without a zone it is UTC, and without an argument it is now. */
+function moment(argument, node, read) {
+    const written = argument && value(argument, read)
     const text = typeof written === "string" && /T[\d:.]+$/.test(written) ? `${written}Z` : written
     const date = text === undefined ? new Date() : new Date(typeof text === "string" ? text : Number(text))
     if (Number.isNaN(date.getTime())) {
-        throw new Misread("This is no date. Write one as in ISODate(\"2020-12-31\").", node)
+        throw new Misread("This is not a date. Write one as in ISODate(\"2020-12-31\").", node)
     }
     return {$date: date.toISOString()}
 }

@@ -2,14 +2,14 @@
 // the pages' Content-Security-Policy (trusted types) forbids every other way.
 
 export function element(tag, attributes = {}, ...children) {
-    const made = document.createElement(tag)
+    const node = document.createElement(tag)
     for (const [name, value] of Object.entries(attributes)) {
-        if (name.startsWith("on")) made.addEventListener(name.slice(2), value)
-        else if (value === true) made.setAttribute(name, "")
-        else if (value !== false && value != null) made.setAttribute(name, value)
+        if (name.startsWith("on")) node.addEventListener(name.slice(2), value)
+        else if (value === true) node.setAttribute(name, "")
+        else if (value !== false && value != null) node.setAttribute(name, value)
     }
-    made.append(...children.flat(Infinity).filter(child => child != null && child !== false))
-    return made
+    node.append(...children.flat(Infinity).filter(child => child != null && child !== false))
+    return node
 }
 
 export const button = (label, onclick, attributes = {}) =>
@@ -18,7 +18,7 @@ export const button = (label, onclick, attributes = {}) =>
 const notice = document.getElementById("notice")
 let fading
 
-/** Says something at the edge of the page, and to screen readers. */
+/** Shows a notice at the edge of the page, which screen readers announce. */
 export function announce(text, isError = false) {
     clearTimeout(fading)
     notice.textContent = text
@@ -59,17 +59,17 @@ export class Tabs {
     }
 }
 
-/** A dialog over the page; it goes when it is closed, and the focus returns to where it was. */
+/** A modal dialog. It is removed when closed, and the focus returns to where it was. */
 export function dialog(title, ...children) {
-    const made = element("dialog", {"aria-label": title, onclose: () => made.remove()},
+    const modal = element("dialog", {"aria-label": title, onclose: () => modal.remove()},
         element("header", {}, element("h2", {}, title),
-            button("Close", () => made.close(), {class: "quiet", title: "Esc"})), ...children)
-    document.body.append(made)
-    made.showModal()
-    return made
+            button("Close", () => modal.close(), {class: "quiet", title: "Esc"})), ...children)
+    document.body.append(modal)
+    modal.showModal()
+    return modal
 }
 
-/** What was chosen before, in this browser. */
+/** Settings stored in this browser. */
 export const remembered = {
     get(name, otherwise) {
         try {

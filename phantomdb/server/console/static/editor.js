@@ -70,7 +70,7 @@ export class Editor {
 
     focus() { this.view.focus() }
 
-    /** `hint` stands there while nothing is written. */
+    /** Switches the language. `hint` is shown while the editor is empty. */
     async speak(language, catalog, label, hint = "") {
         this.speaks = language
         const support = await LANGUAGES[language](catalog)
@@ -82,17 +82,18 @@ export class Editor {
     statement() {
         const {state} = this.view, {from, to, head} = state.selection.main
         if (from !== to) return {text: state.sliceDoc(from, to), from}
-        let found = null
+        let current = null
         if (this.speaks === "sql") {
             const tree = ensureSyntaxTree(state, state.doc.length, 200)
             for (let node = tree?.topNode.firstChild; node; node = node.nextSibling) {
-                if (node.name === "Statement" && (!found || node.from <= head)) found = node
+                if (node.name === "Statement" && (!current || node.from <= head)) current = node
             }
         }
-        return found ? {text: state.sliceDoc(found.from, found.to), from: found.from} : {text: this.text, from: 0}
+        return current ? {text: state.sliceDoc(current.from, current.to), from: current.from}
+            : {text: this.text, from: 0}
     }
 
-    /** Marks the word at `position`, a place in the text; null: nothing. */
+    /** Marks the word at `position` in the text; null removes the mark. */
     mark(position, message) {
         const {state} = this.view, marks = []
         if (position !== null) {
@@ -141,7 +142,7 @@ const LANGUAGES = {
 const OPERATORS = `$eq $ne $gt $gte $lt $lte $in $nin $exists $regex $elemMatch $and $or $not $set $unset $inc $push
 $match $group $sort $limit $project $unwind $lookup $sum $avg $min $max $first`.split(/\s+/)
 
-/** Collections, then methods behind a dot, then fields and operators. */
+/** Completes collections, then methods after a dot, then fields and operators. */
 const documentNames = (catalog, methods) => context => {
     const word = context.matchBefore(/[$\w]*$/)
     if (!word || word.from === word.to && !context.explicit && context.matchBefore(/\.$/) === null) return null

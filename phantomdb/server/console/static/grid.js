@@ -2,19 +2,19 @@
 //
 //     columns   {name, type, isKey?, isEditable?, target?}        target(value): an address the value leads to
 //
-// Rows are put in as they come into view, and columns have their width from the first of them, so nothing moves later.
+// Rows are rendered as they come into view. The first rows decide the column widths, so nothing shifts later.
 
 import {Columns} from "./columns.js"
 import {announce, button, element} from "./dom.js"
 import {isNumeric, lineOf, textOf} from "./values.js"
 
-const BATCH = 200                    // rows put in at a time
+const BATCH = 200                    // rows rendered at a time
 
 export class Grid {
-    /** save(row number, column number, text or null) gives the row's new values; open(row number) shows a whole row;
-     * sort(column): the header was chosen; menu(column, button): what else can be done with a column; only(column,
-     * value): rows that have this value; resized(column, characters). An error of save() that has a `row` says what the
-     * row has become. */
+    /** The callbacks: save(row number, column number, text or null) returns the row's new values; open(row number)
+     * shows a whole row; sort(column) follows a click on a header; menu(column, button) opens a column's menu;
+     * only(column, value) filters by a value; resized(column, characters). An error of save() may carry the current
+     * `row`. */
     constructor(label, {save, open, sort, menu, only, resized} = {}) {
         Object.assign(this, {save, open, sort, menu, only})
         this.body = element("tbody")
@@ -28,7 +28,8 @@ export class Grid {
         this.body.addEventListener("mousedown", event => event.target.closest("td, th")?.focus())
     }
 
-    /** `more()`: adds to `rows`, when the last of them comes into view; whether there were any. */
+    /** `more()` is called when the last row comes into view: it appends to `rows` and returns whether there were
+     * any. */
     show(columns, rows, {first = 1, sorted, more, widths} = {}) {
         Object.assign(this, {columns, rows, first, more})
         this.#close()
@@ -52,13 +53,13 @@ export class Grid {
         const line = this.body.children[number]
         if (!line) return
         const focused = [...line.children].indexOf(document.activeElement)
-        const made = this.#row(row, number)
-        made.classList.add("changed")
-        line.replaceWith(made)
-        if (focused >= 0) made.children[focused].focus({preventScroll: true})
+        const fresh = this.#row(row, number)
+        fresh.classList.add("changed")
+        line.replaceWith(fresh)
+        if (focused >= 0) fresh.children[focused].focus({preventScroll: true})
     }
 
-    /** What the rows have become meanwhile. Those that are new are marked; view and focus stay where they are. */
+    /** Replaces the rows with their current state. Changed rows are marked; scroll position and focus are kept. */
     renew(rows) {
         const known = new Set(this.rows.map(row => JSON.stringify(row)))
         const before = this.rows.slice(), there = this.body.children.length
@@ -70,10 +71,10 @@ export class Grid {
         rows.slice(0, Math.max(there, BATCH)).forEach((row, number) => {
             const text = JSON.stringify(row), old = this.body.children[number]
             if (old && text === JSON.stringify(before[number])) return
-            const made = this.#row(row, number)
-            if (!known.has(text)) made.classList.add("changed")
-            if (old) old.replaceWith(made)
-            else this.body.append(made)
+            const fresh = this.#row(row, number)
+            if (!known.has(text)) fresh.classList.add("changed")
+            if (old) old.replaceWith(fresh)
+            else this.body.append(fresh)
         })
         while (this.body.children.length > rows.length) this.body.lastChild.remove()
         const next = this.body.children[Math.min(line, rows.length - 1)]?.children[at]
@@ -202,20 +203,20 @@ export class Grid {
         const at = [...cell.parentElement.children].indexOf(cell) - 1
         const column = this.columns[at], value = this.rows[number][at] ?? null
         const isEditable = Boolean(this.save && column.isEditable)
-        const written = found => found === null ? ""
-            : column.written?.(found) ?? textOf(found, typeof found === "object" ? 2 : 0)
+        const written = content => content === null ? ""
+            : column.written?.(content) ?? textOf(content, typeof content === "object" ? 2 : 0)
         let before = written(value)
         const text = element("textarea", {spellcheck: "false",
             "aria-label": `${column.name}, row ${this.first + number}`, readonly: !isEditable,
             placeholder: value === null && "null"})
         text.value = before
         const leave = () => { this.#close(); this.body.children[number]?.children[at + 1]?.focus() }
-        const store = async given => {
-            if (given === before) return leave()
+        const store = async input => {
+            if (input === before) return leave()
             problem.textContent = ""
             text.disabled = true
             try {
-                const row = await this.save(number, at, given)
+                const row = await this.save(number, at, input)
                 leave()
                 this.change(number, row)
             } catch (error) {
@@ -243,10 +244,10 @@ export class Grid {
             button(isEditable ? "Cancel" : "Close", leave, {title: "Esc"}),
             this.only && button("Only these", () => { this.#close(); this.only(column, value) },
                 {title: "Only rows with this value"})))
-        const place = cell.getBoundingClientRect(), frame = this.element.getBoundingClientRect()
+        const box = cell.getBoundingClientRect(), frame = this.element.getBoundingClientRect()
         this.element.append(this.opened)
-        const left = Math.min(place.left, frame.right - this.opened.offsetWidth - 20)
-        const top = Math.min(place.top, frame.bottom - this.opened.offsetHeight - 20)
+        const left = Math.min(box.left, frame.right - this.opened.offsetWidth - 20)
+        const top = Math.min(box.top, frame.bottom - this.opened.offsetHeight - 20)
         this.opened.style.left = `${Math.max(left - frame.left, 0) + this.element.scrollLeft}px`
         this.opened.style.top = `${Math.max(top - frame.top, 0) + this.element.scrollTop}px`
         text.focus()

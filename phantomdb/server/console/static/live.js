@@ -1,12 +1,12 @@
-// What the server says by itself: GraphQL subscriptions over one WebSocket, opened when the first begins.
+// Pushed updates: GraphQL subscriptions over one WebSocket, which the first of them opens.
 //
-// A connection may be gone without a word, as after a laptop has slept: it is asked for a sign of life. When it is
-// there again, subscriptions go on, and whoever watches a table hears that it may have changed meanwhile.
+// A connection may die silently, as when a laptop sleeps, so it is pinged. After a reconnect the subscriptions resume,
+// and the watchers of a table are told that it may have changed meanwhile.
 
 import "./vendor/graphql-ws.js"
 import {at, Failure, key} from "./api.js"
 
-const SIGN_MS = 10_000, PATIENCE_MS = 5_000          // between signs of life, and for the answer to one
+const SIGN_MS = 10_000, PATIENCE_MS = 5_000          // between pings, and the timeout for a pong
 const WAIT_MS = 500, WAIT_MS_MAX = 5_000             // before another try to connect
 
 let patience
@@ -27,7 +27,7 @@ const client = globalThis.graphqlWs.createClient({
     },
 })
 
-/** Calls `take` with each result until `signal` is aborted; returns when the server has no more. Failure. */
+/** Calls `take` with each result until `signal` is aborted; resolves when the server has no more. Throws Failure. */
 export function subscribe(query, variables, take, signal) {
     return new Promise((resolve, reject) => {
         const stop = client.subscribe({query, variables}, {
@@ -35,14 +35,14 @@ export function subscribe(query, variables, take, signal) {
             complete: resolve,
             error: problem => reject(Array.isArray(problem)
                 ? new Failure({...problem[0], ...problem[0].extensions}, 200)
-                : new Failure({code: "unreachable", message: "The server does not speak of changes."}, 0)),
+                : new Failure({code: "unreachable", message: "The server does not send changes."}, 0)),
         })
         signal.addEventListener("abort", stop)
     })
 }
 
-/** Calls `changed` after each commit that touches a table, and whenever one may have been missed; `cut` when none is
- * heard of any more, until `changed` is called again. Ends when `signal` is aborted. Failure. */
+/** Calls `changed` after each commit that touches a table, and whenever one may have been missed. Calls `cut` when the
+ * connection is lost, which lasts until the next `changed`. Ends when `signal` is aborted. Throws Failure. */
 export async function watch(relation, changed, cut, signal) {
     const forget = client.on("closed", cut)
     try {

@@ -14,8 +14,8 @@ const catalog = new Catalog()
 const list = new CatalogList(document.getElementById("catalog"), catalog)
 let queries, shown, shownPath
 
-/** By the first part of the address: the page. */
-const PLACES = {
+/** The page for the first part of the address. */
+const PAGES = {
     data(names) {
         const relation = catalog.find(...names)
         return relation ? new DataPage(catalog, relation) : missing(names.at(-1))
@@ -27,24 +27,24 @@ const PLACES = {
 
 function route() {
     const [path, search = ""] = location.hash.slice(1).split("?")
-    const [, place, ...names] = path.split("/").map(decodeURIComponent)
+    const [, section, ...names] = path.split("/").map(decodeURIComponent)
     document.querySelectorAll("dialog").forEach(open => open.close())
     document.querySelectorAll("[popover]").forEach(open => open.remove())
-    if (path !== shownPath || !shown.show) {                   // else the same page, which shows something else
+    if (path !== shownPath || !shown.show) {                   // otherwise the same page shows another view
         shown?.leave?.()
-        shown = (PLACES[place] ?? PLACES.query)(names)
+        shown = (PAGES[section] ?? PAGES.query)(names)
         shownPath = path
         page.replaceChildren(shown.element)
     }
     for (const link of document.querySelectorAll("#places a")) {
-        link.toggleAttribute("aria-current", link.hash === `#/${place in PLACES ? place : "query"}`)
+        link.toggleAttribute("aria-current", link.hash === `#/${section in PAGES ? section : "query"}`)
     }
     list.show(`#${path}`)
     shown.show?.(search)
 }
 
 const missing = name => ({element: element("p", {class: "empty"}, catalog.isRead ? `There is no ${name} any more.`
-    : "This cannot be shown: the server has not told what there is. Load the page again.")})
+    : "This cannot be shown: the catalog could not be read. Load the page again.")})
 
 // ---------------------------------------------------------------- light and dark
 
@@ -98,5 +98,5 @@ addEventListener("catalogchange", async () => {
     queries?.learn()
 })
 await list.reload()
-nodes().then(found => { document.getElementById("to-nodes").hidden = !found.nodes.length }, () => {})
+nodes().then(cluster => { document.getElementById("to-nodes").hidden = !cluster.nodes.length }, () => {})
 route()

@@ -1,4 +1,4 @@
-// The page where something new begins: a table out of a file, or by hand.
+// The page for creating a table, from a file or by hand.
 
 import {request, runSql} from "./api.js"
 import {addressOf, quoted} from "./catalog.js"
@@ -7,7 +7,7 @@ import {Grid} from "./grid.js"
 
 const TYPES = ["text", "integer", "bigint", "numeric", "double precision", "boolean", "date",
     "timestamptz", "uuid", "jsonb"]
-const MODES = {create: "a new table", append: "more rows of a table", replace: "all rows of a table, for its own"}
+const MODES = {create: "a new table", append: "more rows of a table", replace: "a table's rows, replacing them"}
 
 export class NewPage {
     constructor(catalog) {
@@ -23,7 +23,7 @@ export class NewPage {
 const field = (label, input, id) => element("p", {class: "field"}, element("label", {for: id}, label),
     Object.assign(input, {id}))
 
-/** After something was made: to its page. */
+/** Goes to the page of a table that was just created. */
 async function open(catalog, name) {
     await catalog.load()
     dispatchEvent(new Event("catalogchange"))
@@ -33,7 +33,7 @@ async function open(catalog, name) {
 
 // ---------------------------------------------------------------- a file
 
-// How else a file may be read, as the server names it. "sheet=NAME" names none.
+// The options for reading a file that the server's notes suggest. "sheet=NAME" is only a placeholder.
 const OPTIONS = /\b(?:dates|decimal|header|null|sheet|skip)=(?!NAME\b)[^\s:,)]+/g
 
 function fromFile(catalog) {
@@ -44,7 +44,7 @@ function fromFile(catalog) {
         element("option", {value}, text)))
     const problem = element("p", {class: "problem", role: "alert"}), notes = element("p", {role: "status"})
     const choices = element("div", {class: "bar", role: "group", "aria-label": "Read it otherwise"})
-    const load = element("button", {class: "main", disabled: true}, "Load"), shown = element("div", {class: "trial"})
+    const load = element("button", {class: "main", disabled: true}, "Load"), sample = element("div", {class: "trial"})
     const drop = element("label", {class: "drop", ondragover: event => event.preventDefault(),
         ondrop: event => { event.preventDefault(); take(event.dataTransfer.files[0]) }}, input,
     element("b", {}, "Choose a file"),
@@ -64,7 +64,7 @@ function fromFile(catalog) {
         file: file.name, mode: mode.value, ...more})}${
         [...options].map(option => `&${option}`).join("")}`, file, signal)
 
-    /** A button for each way of reading that is taken, or that the server has named. */
+    /** A button for each option that is in use, or that the server has suggested. */
     function offer(text) {
         const named = (text.match(OPTIONS) ?? []).filter(option => !options.has(option))
         const choose = option => {
@@ -76,7 +76,7 @@ function fromFile(catalog) {
             button(decodeURIComponent(option), () => choose(option), {"aria-pressed": String(options.has(option))})))
     }
 
-    /** What would become of the file. */
+    /** Previews the import with a dry run. */
     async function look() {
         trial?.abort()
         load.disabled = true
@@ -85,17 +85,17 @@ function fromFile(catalog) {
         problem.textContent = ""
         notes.textContent = "Reading …"
         try {
-            const found = await send({dry_run: true}, trial.signal), [names = [], ...rows] = found.shown
-            notes.textContent = ["It begins so:", ...found.notes].join(" ")
+            const report = await send({dry_run: true}, trial.signal), [names = [], ...rows] = report.shown
+            notes.textContent = ["The first rows:", ...report.notes].join(" ")
             offer(notes.textContent)
             const grid = new Grid("First rows")
-            shown.replaceChildren(grid.element)
+            sample.replaceChildren(grid.element)
             grid.show(names.map(name => ({name})), rows)
             load.disabled = false
         } catch (error) {
             if (error.name === "AbortError") return
             notes.textContent = ""
-            shown.replaceChildren()
+            sample.replaceChildren()
             problem.textContent = error.message
             offer(error.message)
         }
@@ -116,7 +116,7 @@ function fromFile(catalog) {
     }}, drop,
     element("div", {class: "fields"}, field("Its rows become", mode, "mode"), field("named", table, "table"), load),
     element("datalist", {id: "existing"}, catalog.relations.map(({name}) => element("option", {value: name}))),
-    problem, notes, choices, shown)
+    problem, notes, choices, sample)
 }
 
 // ---------------------------------------------------------------- by hand
@@ -125,13 +125,13 @@ function byHand(catalog) {
     const name = element("input", {required: true, spellcheck: "false", oninput: preview})
     const lines = element("tbody"), text = element("pre", {"aria-label": "The statement"})
     const problem = element("p", {class: "problem", role: "alert"})
-    const add = (given = {}) => {
+    const add = (initial = {}) => {
         const number = lines.children.length + 1
         const label = what => ({"aria-label": `${what} of column ${number}`, oninput: preview})
-        lines.append(element("tr", {}, element("td", {}, element("input", {...label("Name"), value: given.name ?? "",
+        lines.append(element("tr", {}, element("td", {}, element("input", {...label("Name"), value: initial.name ?? "",
             spellcheck: "false"})), element("td", {}, element("select", label("Type"), TYPES.map(type =>
-            element("option", {selected: type === given.type}, type)))),
-        element("td", {}, element("input", {type: "checkbox", ...label("Key"), checked: Boolean(given.isKey)})),
+            element("option", {selected: type === initial.type}, type)))),
+        element("td", {}, element("input", {type: "checkbox", ...label("Key"), checked: Boolean(initial.isKey)})),
         element("td", {}, element("input", {type: "checkbox", ...label("Required")})),
         element("td", {}, button("✕", event => { event.target.closest("tr").remove(); preview() },
             {class: "quiet", "aria-label": `Remove column ${number}`}))))
@@ -142,8 +142,8 @@ function byHand(catalog) {
         const columns = [...lines.children].map(line => [...line.querySelectorAll("input, select")]).filter(([own]) =>
             own.value.trim())
         const key = columns.filter(([, , isKey]) => isKey.checked).map(([own]) => quoted(own.value.trim()))
-        const parts = columns.map(([own, type, , isGiven]) =>
-            `${quoted(own.value.trim())} ${type.value}${isGiven.checked ? " NOT NULL" : ""}`)
+        const parts = columns.map(([own, type, , isRequired]) =>
+            `${quoted(own.value.trim())} ${type.value}${isRequired.checked ? " NOT NULL" : ""}`)
         return `CREATE TABLE ${quoted(name.value.trim() || "…")} (\n    ${[...parts,
             ...key.length ? [`PRIMARY KEY (${key.join(", ")})`] : []].join(",\n    ")}\n)`
     }

@@ -12,10 +12,12 @@ const behind = node => node.lag_s === null ? "?" : `${+node.lag_s} s`
 const answers = node => node.is_alive ? "yes"
     : node.silent_s === null ? "not yet" : `not for ${Math.round(node.silent_s)} s`
 
-/** What the table means, and whether somebody should do something about it. */
+/** What the table means, and whether it calls for action. */
 export function verdict({survives, nodes}) {
     const voters = nodes.filter(node => node.role !== "learner").length
-    if (survives === null) return ["No leader: the nodes that reach each other are no majority, or are just electing one.", true]
+    if (survives === null) {
+        return ["No leader: the nodes that reach each other are not a majority, or are just electing one.", true]
+    }
     if (survives > 0) return [`Survives the failure of ${survives} ${survives > 1 ? "nodes" : "node"}.`, false]
     if (voters < 3) return ["Survives no failure yet: that takes three nodes.", false]
     return ["Survives no further failure: start the nodes that do not answer, or replace them.", true]
@@ -51,27 +53,27 @@ export class NodesPage {
         if (this.isShown) this.timer = setTimeout(() => this.#look(), LOOK_MS)
     }
 
-    /** Only a change is written: screen readers tell it. */
+    /** Writes only a change, because screen readers announce each write. */
     #say(text, isBad) {
         if (this.verdict.textContent !== text) this.verdict.textContent = text
         this.verdict.classList.toggle("bad", isBad)
     }
 
-    #fill(found) {
-        this.table.hidden = !found.nodes.length
-        if (!found.nodes.length) {
+    #fill(cluster) {
+        this.table.hidden = !cluster.nodes.length
+        if (!cluster.nodes.length) {
             this.#say("This server stands alone. phantomdb serve NEW-FOLDER --join HOST:PORT, with its --node-port, "
                 + "makes another one that follows it.", false)
             return
         }
-        this.#say(...verdict(found))
-        const state = JSON.stringify(found.nodes.map(node => [node.node, node.address, node.role]))
+        this.#say(...verdict(cluster))
+        const state = JSON.stringify(cluster.nodes.map(node => [node.node, node.address, node.role]))
         if (state !== this.state) {                          // else a button would lose the focus
             this.state = state
-            this.body.replaceChildren(...found.nodes.map(node => this.#row(node)))
+            this.body.replaceChildren(...cluster.nodes.map(node => this.#row(node)))
         }
-        found.nodes.forEach((node, place) => {
-            const row = this.body.children[place]
+        cluster.nodes.forEach((node, index) => {
+            const row = this.body.children[index]
             row.classList.toggle("lost", !node.is_alive)
             row.querySelector(".state").textContent = answers(node)
             row.querySelector(".lag").textContent = behind(node)

@@ -1,4 +1,4 @@
-// What is there, and three things to try: what one sees before the first answer.
+// The start page before the first query: the tables, and three things to try.
 
 import {addressOf, quoted, sqlName} from "./catalog.js"
 import {element} from "./dom.js"
@@ -32,7 +32,7 @@ function card(relation) {
         element("small", {}, columns.length > NAMES ? `${names}, …` : names)))
 }
 
-/** Of what is there: rows, a count, and the same rows as documents. */
+/** Example queries for existing tables: rows, a count, and the same rows as documents. */
 function toAsk(relations) {
     const [first] = relations, table = sqlName(first)
     const isWord = ({name, type}) => !first.primary_key.includes(name) && /^(text|char|varchar)/.test(type)

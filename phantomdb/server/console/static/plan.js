@@ -1,6 +1,6 @@
 // A plan as a picture: what EXPLAIN (ANALYZE, FORMAT JSON) gives, as a tree from the result down to the tables.
 //
-//     the colour of a node     its own part of the time: that of its inputs taken away
+//     the colour of a node     its own share of the time, without that of its inputs
 //     the width of a line      how many rows went up it
 
 import {element} from "./dom.js"
@@ -8,9 +8,9 @@ import {textOf} from "./values.js"
 
 const whole = new Intl.NumberFormat("en", {maximumFractionDigits: 0})
 const KNOWN = new Set(["Node Type", "Plans", "Plan Rows", "Actual Rows", "Actual Loops", "Actual Total Time"])
-const SHOWN = 3                      // of what else a node tells; the rest when one points at it
+const SHOWN = 3                      // further details of a node; the rest is in its tooltip
 
-/** Facts of the whole, in this order; those that are 0 say nothing. */
+/** Figures of the whole query, in this order; zeros are left out. */
 const FACTS = {"Execution Time": "run in", "Planning Time": "planned in", Executor: "by",
     "Blocks Read": "blocks read", "Bytes Read": "bytes read"}
 
@@ -66,9 +66,9 @@ function move(event) {
     }[event.key]
     if (!next) return
     event.preventDefault()
-    const found = next()
-    if (!found) return
+    const target = next()
+    if (!target) return
     item.tabIndex = -1
-    found.tabIndex = 0
-    found.focus()
+    target.tabIndex = 0
+    target.focus()
 }

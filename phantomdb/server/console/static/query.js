@@ -1,7 +1,7 @@
 // The page where queries are written: an editor above, the answer below.
 //
-// The address has the statement whose answer is shown. Back, Reload and those who get a link see the same: it is run
-// again, but only to read. What would change something waits for "Run".
+// The address holds the statement whose answer is shown, so Back, Reload and a shared link show the same. The statement
+// is then run again, but read-only; one that would write waits for "Run".
 
 import {Failure, onlyReading, request, runSql} from "./api.js"
 import {announce, button, dialog, element, remembered} from "./dom.js"
@@ -17,9 +17,9 @@ const HINTS = {
 const LABELS = {sql: "SQL", documents: "Documents", graphql: "GraphQL"}
 const PAGE = 1000                    // rows of an answer; more come when one scrolls to them
 const REMEMBERED_MAX = 200
-const ADDRESS_MAX = 8000             // letters; longer statements stay in this browser
+const ADDRESS_MAX = 8000             // characters; longer statements stay in this browser
 const VIEW = ["view", "kind", "across", "up"]      // of the answer: a tab, and what a chart shows
-const PATIENCE_MS = 150              // after which something moves, to say that it runs
+const PATIENCE_MS = 150              // after this, an animation shows that the query is running
 
 export class QueryPage {
     constructor(catalog) {
@@ -48,20 +48,22 @@ export class QueryPage {
     show(search) {
         document.title = "Query · PhantomDB"
         this.editor.focus()
-        const given = new URLSearchParams(search), language = given.get("language"), text = given.get("text")
+        const parameters = new URLSearchParams(search)
+        const language = parameters.get("language"), text = parameters.get("text")
         if (!search && this.shown) history.replaceState(null, "", `#/query${this.shown}`)
         if (!(language in LABELS) || !text || this.shown === `?${search}`) return
         this.shown = `?${search}`
-        this.view = Object.fromEntries(VIEW.filter(name => given.has(name)).map(name => [name, given.get(name)]))
+        this.view = Object.fromEntries(VIEW.filter(name => parameters.has(name))
+            .map(name => [name, parameters.get(name)]))
         this.speak(language)
         if (!this.editor.text.includes(text)) {
             if (this.editor.text.trim()) note(language, this.editor.text)
             this.editor.text = text
         }
-        this.run({plans: given.has("plan"), onlyReads: true, text})
+        this.run({plans: parameters.has("plan"), onlyReads: true, text})
     }
 
-    /** Puts what is shown into the address; of the same statement in place of what stood there. */
+    /** Puts the current view into the address. For the same statement it replaces the history entry. */
     #address(text, plans) {
         const isNew = this.shown === undefined || new URLSearchParams(this.shown).get("text") !== text
         if (isNew && this.view.view) this.view = {view: this.view.view}
@@ -75,7 +77,7 @@ export class QueryPage {
 
     /** Changes the language; what was written in the other one stays there. */
     speak(name) {
-        this.language = null                                   // the text that comes now is no change
+        this.language = null                                   // so that the new text is not stored as an edit
         this.editor.text = this.texts[name] ?? ""
         this.language = name
         remembered.set("language", name)
@@ -84,7 +86,7 @@ export class QueryPage {
         this.learn()
     }
 
-    /** The names of the catalog as it is now. */
+    /** Gives the editor the catalog's current names. */
     learn() {
         this.editor.speak(this.language, this.catalog, LABELS[this.language], HINTS[this.language])
         if (!this.hasAnswer && this.catalog.isRead) {
@@ -108,11 +110,11 @@ export class QueryPage {
         this.editor.mark(null)
     }
 
-    /** `text`: of an address; else what the cursor is in. */
-    async run({plans = false, onlyReads = false, text: given} = {}) {
+    /** Runs `text`, which comes from the address, or else the statement at the cursor. */
+    async run({plans = false, onlyReads = false, text: linked} = {}) {
         this.running?.abort()
-        const {text, from} = given === undefined ? this.editor.statement()
-            : {text: given, from: Math.max(this.editor.text.indexOf(given), 0)}
+        const {text, from} = linked === undefined ? this.editor.statement()
+            : {text: linked, from: Math.max(this.editor.text.indexOf(linked), 0)}
         if (!text.trim() || plans && this.language !== "sql") return
         const running = this.running = new AbortController()
         this.#clear()
@@ -159,14 +161,14 @@ export class QueryPage {
         const list = element("ul", {class: "history"})
         const find = element("input", {type: "search", placeholder: "Find", "aria-label": "Find in the history",
             oninput: show})
-        const shown = dialog("History", find, list)
+        const modal = dialog("History", find, list)
         const page = this
         function show() {
-            const wanted = find.value.toLowerCase()
-            const found = entries.filter(([, text]) => text.toLowerCase().includes(wanted))
-            list.replaceChildren(...found.map(([language, text]) =>
+            const search = find.value.toLowerCase()
+            const matches = entries.filter(([, text]) => text.toLowerCase().includes(search))
+            list.replaceChildren(...matches.map(([language, text]) =>
                 element("li", {}, button(text.length > 400 ? `${text.slice(0, 400)}…` : text, () => {
-                    shown.close()
+                    modal.close()
                     page.speak(language)
                     page.editor.text = text
                     page.editor.focus()
@@ -189,7 +191,7 @@ function note(language, text) {
 
 const WAITS = "This changes something, so it waits for Run."
 const READS = /^\s*(select|with|values|table)\b/i, WRITES = /\b(insert|update|delete|merge)\b/i
-const isRead = text => READS.test(text) && !WRITES.test(text) && !/;\s*\S/.test(text)      // and one alone
+const isRead = text => READS.test(text) && !WRITES.test(text) && !/;\s*\S/.test(text)      // and a single statement
 
 const RUN = {
     async sql(text, {plans, onlyReads, signal}) {
@@ -208,14 +210,14 @@ const RUN = {
         const started = performance.now()
         const answer = await request("POST", path, body, signal)
         const timeMs = performance.now() - started
-        const found = answer.documents ?? (answer.document ? [answer.document] : null)
-        if (!found) return {document: answer, timeMs, tag: method}
-        const known = method.startsWith("find") && !body.projection
+        const results = answer.documents ?? (answer.document ? [answer.document] : null)
+        if (!results) return {document: answer, timeMs, tag: method}
+        const fields = method.startsWith("find") && !body.projection
             ? catalog.relations.find(relation => relation.name === collection)?.columns : []
-        const {columns, rows} = asRows(found, known)
+        const {columns, rows} = asRows(results, fields)
         const file = answer.documents && isReading(query) && {path, body}
-        return paged({columns, rows, timeMs, document: found, file}, answer.next, ({documents}) => {
-            found.push(...documents)
+        return paged({columns, rows, timeMs, document: results, file}, answer.next, ({documents}) => {
+            results.push(...documents)
             return documents.map(one => columns.map(({name}) => one[name]))
         })
     },
@@ -231,7 +233,7 @@ const RUN = {
         const started = performance.now()
         const answer = await request("POST", "/graphql", {query: text}, signal)
         const [error] = answer.errors ?? []
-        if (error && !answer.data) throw new Failure({...error, position: placeOf(text, error.locations?.[0])}, 200)
+        if (error && !answer.data) throw new Failure({...error, position: positionOf(text, error.locations?.[0])}, 200)
         return graphqlAnswer(answer, performance.now() - started)
     },
 }
@@ -242,9 +244,10 @@ function graphqlAnswer(answer, timeMs) {
 }
 
 /** From line and column to a position, all from 1. */
-function placeOf(text, place) {
-    if (!place) return null
-    return text.split("\n").slice(0, place.line - 1).reduce((sum, line) => sum + [...line].length + 1, place.column)
+function positionOf(text, location) {
+    if (!location) return null
+    return text.split("\n").slice(0, location.line - 1)
+        .reduce((sum, line) => sum + [...line].length + 1, location.column)
 }
 
 /** An answer whose further pages are at `next`; `read` gives their rows. */
@@ -262,13 +265,13 @@ function paged(answer, next, read) {
 
 const isObject = value => value !== null && typeof value === "object" && !Array.isArray(value)
 
-/** What of an answer is a table: its first list of objects; of a connection, the nodes. */
+/** The part of an answer to show as a table: its first list of objects, or the nodes of a connection. */
 function firstList(value) {
     if (Array.isArray(value)) return value.length && value.every(isObject) ? value.map(item => item.node ?? item) : null
     if (!isObject(value)) return null
     for (const item of Object.values(value)) {
-        const found = firstList(item)
-        if (found) return found
+        const list = firstList(item)
+        if (list) return list
     }
     return null
 }

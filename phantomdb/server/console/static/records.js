@@ -1,7 +1,7 @@
-// What dialogs over one row or document share, and what happens when somebody else has changed it.
+// What the dialogs for one row or document share, including the handling of concurrent changes.
 //
-// Nothing is changed that has become something else since it was read: each change has the old value in its condition.
-// Whoever meets that sees both, and the next try is for what is there now.
+// A value that has changed since it was read is never overwritten: each change has the old value in its condition. The
+// user then sees both values, and the next attempt compares with the current one.
 
 import {addressOf, quoted} from "./catalog.js"
 import {announce, button, element} from "./dom.js"
@@ -17,17 +17,17 @@ Save again to put yours in its place.`)
 }
 
 export const isGone = new Error("Somebody else has removed it.")
-export const goOn = "To go on all the same, do it again."
+export const goOn = "Repeat the action to proceed anyway."
 
-/** The end of a dialog: what can be done, and a place for what goes wrong. After it the dialog closes, and done() is
+/** The footer of a dialog: its buttons and a place for errors. After an action the dialog closes and done() is
  * called. */
 export function actions(works, remove, done) {
     const problem = element("p", {class: "problem", role: "alert"})
-    const run = async (work, said) => {
+    const run = async (work, notice) => {
         try {
             await work()
             bar.closest("dialog").close()
-            announce(said)
+            announce(notice)
             done()
         } catch (error) {
             problem.textContent = error.message
@@ -41,12 +41,12 @@ export function actions(works, remove, done) {
     return [problem, bar]
 }
 
-/** Where the values of a column lead that refer to another table; a page with that row alone. */
+/** For a column that refers to another table: a function from a value to the page that shows only that row. */
 export function leadsTo(catalog, relation, name) {
-    const found = relation.references.find(({columns}) => columns.length === 1 && columns[0] === name)
-    const target = found && catalog.find(relation.database, found.target_schema, found.target)
+    const reference = relation.references.find(({columns}) => columns.length === 1 && columns[0] === name)
+    const target = reference && catalog.find(relation.database, reference.target_schema, reference.target)
     if (!target) return undefined
-    const [column] = found.target_columns
+    const [column] = reference.target_columns
     return value => addressOf(target, target.kind === "collection"
         ? `{${JSON.stringify(column)}: ${JSON.stringify(value)}}` : `${quoted(column)} = ${literal(value)}`)
 }

@@ -1,4 +1,4 @@
-// What an answer looks like: a table, a chart, a plan or JSON; whatever it can be.
+// Shows an answer as a table, a chart, a plan or JSON, whichever apply.
 
 import {chart, chartable} from "./chart.js"
 import {Tabs, announce, button, element} from "./dom.js"
@@ -9,17 +9,17 @@ import {forSpreadsheet, textOf} from "./values.js"
 
 const whole = new Intl.NumberFormat("en")
 
-/** An answer: {columns, rows, more, count, timeMs, tag, note, document, plan, file}; what it has not is left out.
- * `more` gives further rows, and an answer that has no more of them is without it. `file`: how to ask for all of it.
- * `view`: {view: the name of a panel, and what chart.js has}; `choose` is called with what somebody changes of it. */
+/** `answer` is {columns, rows, more, count, timeMs, tag, note, document, plan, file}, each optional. `more` fetches
+ * further rows, and is absent once there are none. `file` is the request for the whole result. `view` is {view: a
+ * panel's name, and the choices of chart.js}; `choose` is called with the user's changes to it. */
 export function showAnswer(answer, view, choose) {
-    const {columns = [], rows = [], document: found, plan} = answer
+    const {columns = [], rows = [], document: source, plan} = answer
     const facts = element("p", {class: "facts", role: "status"}, sentence(answer))
     const more = async () => {
-        const found = await answer.more?.() ?? []
-        rows.push(...found)
+        const page = await answer.more?.() ?? []
+        rows.push(...page)
         facts.textContent = sentence(answer)
-        return found.length > 0
+        return page.length > 0
     }
     const panels = {}
     if (plan) panels.plan = {label: "Plan", show: () => planPicture(plan)}
@@ -31,7 +31,7 @@ export function showAnswer(answer, view, choose) {
         }}
         if (chartable(columns, rows)) panels.chart = {label: "Chart", show: () => chart(columns, rows, view, choose)}
     }
-    if (found !== undefined) panels.json = {label: "JSON", show: () => json(found)}
+    if (source !== undefined) panels.json = {label: "JSON", show: () => json(source)}
     if (!Object.keys(panels).length) {
         panels.done = {label: "Done", show: () => element("p", {class: "empty"}, sentence(answer))}
     }
@@ -44,8 +44,8 @@ export function showAnswer(answer, view, choose) {
                 announce(`${more ? "The first " : ""}${whole.format(rows.length)} rows are copied, for a spreadsheet.${
                     more ? " Scroll down for more of them first, or export the table." : ""}`)
             }, {class: "quiet", title: "Copy the table"}),
-            (columns.length > 0 || found !== undefined) && saveButton(() => ({name: "answer", ...answer.file
-                || {columns, rows, more: answer.more && more, document: columns.length ? undefined : found}}))),
+            (columns.length > 0 || source !== undefined) && saveButton(() => ({name: "answer", ...answer.file
+                || {columns, rows, more: answer.more && more, document: columns.length ? undefined : source}}))),
         tabs.panel)
 }
 
@@ -58,8 +58,8 @@ const cellOf = value => value === null ? "" : forSpreadsheet(textOf(value).repla
 function sentence({columns, rows, more, count, timeMs, tag, note}) {
     const parts = []
     if (columns?.length) {
-        const shown = rows.length
-        parts.push(`${more ? "the first " : ""}${whole.format(shown)} ${shown === 1 ? "row" : "rows"}`)
+        const length = rows.length
+        parts.push(`${more ? "the first " : ""}${whole.format(length)} ${length === 1 ? "row" : "rows"}`)
     } else if (tag) {
         parts.push(count > 0 && !/\d$/.test(tag) ? `${tag} ${whole.format(count)}` : tag)
     }
@@ -76,12 +76,12 @@ function json(value) {
         : `${text.slice(0, JSON_LENGTH_MAX)}\n… ${whole.format(text.length - JSON_LENGTH_MAX)} more characters`)
 }
 
-/** Documents as rows: a column for each field, in the order in which they are met. `known`: columns that come first. */
+/** Documents as rows: a column for each field, in order of appearance. The `known` columns come first. */
 export function asRows(documents, known = []) {
     const types = new Map(known.map(column => [column.name, column.type]))
     const numbers = new Map()
-    for (const found of documents) {
-        for (const [name, value] of Object.entries(found)) {
+    for (const source of documents) {
+        for (const [name, value] of Object.entries(source)) {
             if (!types.has(name)) types.set(name, undefined)
             if (value === null) continue
             const isNumber = typeof value === "number" || value instanceof Number
@@ -90,5 +90,5 @@ export function asRows(documents, known = []) {
     }
     const columns = [...types].map(([name, type]) =>
         ({name, type: type ?? (numbers.get(name) ? "numeric" : undefined)}))
-    return {columns, rows: documents.map(found => columns.map(({name}) => found[name]))}
+    return {columns, rows: documents.map(source => columns.map(({name}) => source[name]))}
 }

@@ -28,7 +28,7 @@ export class Rows {
         return {columns: this.columns, rows}
     }
 
-    /** All of it, as a request whose answer is a file. */
+    /** The request that returns all rows as a file. */
     file({filter, sorted, hidden}) {
         const names = this.relation.columns.map(({name}) => name).filter(name => !hidden.includes(name))
         return {path: "/sql", body: {sql: this.#text(filter, sorted, names.map(quoted).join(", "))}}
@@ -45,14 +45,14 @@ export class Rows {
 
     // ---------------------------------------------------------------- conditions, by a click
 
-    /** The condition, and that a column has this value; `isNot`: that it has not. */
+    /** The filter, extended by the test that a column has this value or, with `isNot`, does not. */
     only(filter, {name}, value, isNot = false) {
         const test = `${quoted(name)} ${value === null ? `IS ${isNot ? "NOT " : ""}NULL`
             : isNot ? `IS DISTINCT FROM ${literal(value)}` : `= ${literal(value)}`}`
         return !filter ? test : `${/\bor\b/i.test(filter) ? `(${filter})` : filter} AND ${test}`
     }
 
-    /** The most frequent values of a column, with how often they are there. */
+    /** The most frequent values of a column, with their counts. */
     async values({name}, filter, limit, signal) {
         const {rows} = await runSql(`SELECT ${quoted(name)}, count(*) FROM ${sqlName(this.relation)} ${where(filter)}
             GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT ${limit}`, {signal})
@@ -61,14 +61,14 @@ export class Rows {
 
     // ---------------------------------------------------------------- changes
 
-    /** The condition that a row is meant, and that these columns are still the same; values go to `parameters`. */
+    /** The condition that selects this row if these columns are unchanged. Values are appended to `parameters`. */
     #isRow(row, columns, parameters) {
         return this.columns.flatMap((column, at) => column.isKey || columns.includes(column) ? [`${
             quoted(column.name)} ${column.isKey ? "=" : "IS NOT DISTINCT FROM"} ${
-            this.#given(row[at], column, parameters)}`] : []).join(" AND ")
+            this.#parameter(row[at], column, parameters)}`] : []).join(" AND ")
     }
 
-    #given(value, {type}, parameters) {
+    #parameter(value, {type}, parameters) {
         const text = value === null ? null : type.endsWith("[]") ? arrayOf(value) : textOf(value)
         return `CAST($${parameters.push(text)} AS ${type})`
     }
@@ -82,10 +82,10 @@ export class Rows {
         return rows[0]
     }
 
-    /** Changes one value; the whole row as it is then. */
+    /** Changes one value, and returns the updated row. */
     async save(row, at, text) {
         const column = this.columns[at], parameters = []
-        const value = this.#given(text, column, parameters), condition = this.#isRow(row, [column], parameters)
+        const value = this.#parameter(text, column, parameters), condition = this.#isRow(row, [column], parameters)
         const {rows} = await runSql(`UPDATE ${sqlName(this.relation)} SET ${quoted(column.name)} = ${value}
             WHERE ${condition} RETURNING ${this.#names}`, {parameters})
         if (!rows.length) {
@@ -118,10 +118,10 @@ export class Rows {
             placeholder: column.identity ? "the next number" : column.default ?? (column.isNullable ? "null" : "")})]
         const fields = this.columns.filter(column => column.isEditable).map(field)
         const insert = () => {
-            const parameters = [], given = fields.filter(([, input]) => input.value !== "")
-            const values = given.map(([column, input]) => this.#given(input.value, column, parameters))
-            const names = given.map(([{name}]) => quoted(name)).join(", ")
-            const row = given.length ? `(${names}) VALUES (${values.join(", ")})` : "DEFAULT VALUES"
+            const parameters = [], filled = fields.filter(([, input]) => input.value !== "")
+            const values = filled.map(([column, input]) => this.#parameter(input.value, column, parameters))
+            const names = filled.map(([{name}]) => quoted(name)).join(", ")
+            const row = filled.length ? `(${names}) VALUES (${values.join(", ")})` : "DEFAULT VALUES"
             return runSql(`INSERT INTO ${sqlName(this.relation)} ${row}`, {parameters})
         }
         dialog(`New in ${this.relation.name}`, element("dl", {class: "record"}, fields.map(([{name, type}, input]) =>

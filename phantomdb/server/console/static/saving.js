@@ -1,4 +1,4 @@
-// Answers as files, whole: the server is asked for all of it, not only for the page that is shown.
+// Saves answers as files. The server is asked for the whole result, not only for the page that is shown.
 
 import {Failure, download} from "./api.js"
 import {announce, button, element} from "./dom.js"
@@ -6,15 +6,15 @@ import {item, menu} from "./menu.js"
 import {forSpreadsheet, textOf} from "./values.js"
 
 const EXCEL = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet"
-// Most people open a CSV file with a spreadsheet: there a text stays a text. Programs want what the database has.
+// Most people open CSV in a spreadsheet, where text must not turn into a formula. Programs want the exact values.
 const PEOPLE = {label: "CSV", note: "for spreadsheets", ending: "csv", type: "text/csv;for=spreadsheets"}
 const FORMS = [PEOPLE, {label: "Exact CSV", note: "for programs", ending: "csv", type: "text/csv"},
     {label: "JSON", ending: "json", type: "application/x-ndjson"}, {label: "Excel", ending: "xlsx", type: EXCEL}]
 
-/** A button for a menu of formats. `ask()` gives {name, path, body}: a request that can be sent again; or {name,
- * columns, rows, more, document}: what is here, of an answer that cannot be asked for again. */
+/** A button with a menu of formats. `ask()` returns {name, path, body}, a request that can be sent again, or, for an
+ * answer that cannot be repeated, the data at hand: {name, columns, rows, more, document}. */
 export function saveButton(ask) {
-    const made = button("Save", async () => {
+    const opener = button("Save", async () => {
         let answer
         try {
             answer = await ask()
@@ -23,16 +23,16 @@ export function saveButton(ask) {
         }
         const forms = FORMS.filter(({ending}) =>
             answer.path ? true : ending === "json" || ending === "csv" && answer.columns?.length)
-        menu(made, "Save as", forms.map(form => item(form.label, () => save(answer, form), {note: form.note})))
+        menu(opener, "Save as", forms.map(form => item(form.label, () => save(answer, form), {note: form.note})))
     }, {"aria-haspopup": "menu", title: "Save all of it as a file"})
-    return made
+    return opener
 }
 
 async function save(answer, form) {
     const {ending} = form
     announce("Saving…")
     try {
-        const file = answer.path ? await asked(answer, form) : await here(answer, form)
+        const file = answer.path ? await fromServer(answer, form) : await fromBrowser(answer, form)
         const address = URL.createObjectURL(file)
         element("a", {href: address, download: `${answer.name}.${ending}`}).click()
         setTimeout(() => URL.revokeObjectURL(address), 60_000)
@@ -43,7 +43,7 @@ async function save(answer, form) {
     }
 }
 
-async function asked({path, body}, {ending, type}) {
+async function fromServer({path, body}, {ending, type}) {
     const response = await download(path, body, type)
     if (ending !== "json") return response.blob()
     // Lines become an array. The text stays as it is, so that no number loses digits.
@@ -57,15 +57,15 @@ async function asked({path, body}, {ending, type}) {
     return new Blob([...parts, "]\n"], {type: "application/json"})
 }
 
-/** Of what the browser has, after its further pages were fetched. */
-async function here({columns, rows = [], more, document: found}, form) {
+/** A file of the rows that the browser has, after fetching their remaining pages. */
+async function fromBrowser({columns, rows = [], more, document: source}, form) {
     while (await more?.()) { /* it adds to `rows` */ }
     if (form.ending === "csv") {
         const isForPeople = form === PEOPLE, change = isForPeople ? forSpreadsheet : text => text
         return new Blob([isForPeople ? "\ufeff" : "", ...[columns.map(({name}) => name), ...rows].map(row =>
             columns.map((_column, at) => cell(row[at], change)).join(",") + "\n")], {type: "text/csv"})
     }
-    const all = found ?? rows.map(row => Object.fromEntries(columns.map(({name}, at) => [name, row[at]])))
+    const all = source ?? rows.map(row => Object.fromEntries(columns.map(({name}, at) => [name, row[at]])))
     return new Blob([JSON.stringify(all, null, 2), "\n"], {type: "application/json"})
 }
 

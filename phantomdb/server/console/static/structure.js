@@ -1,4 +1,4 @@
-// How a table is made: columns, indexes, references.
+// The structure of a table: columns, indexes, references.
 
 import {element} from "./dom.js"
 

@@ -1,4 +1,4 @@
-// How a value is shown, and how it is written to be changed.
+// How values are shown, and how they are written for editing.
 
 import {parse} from "./api.js"
 
@@ -8,7 +8,7 @@ const MOMENTS = /^(date|timestamp)/i
 export const isNumeric = type => NUMBERS.test(type ?? "")
 export const isMoment = type => MOMENTS.test(type ?? "")
 
-/** Of Extended JSON, what people look at most: ids and moments. */
+/** The plain text of the most common Extended JSON values: ids and dates. */
 function plain(value) {
     const [name, ...others] = Object.keys(value), inner = value[name]
     if (others.length || !["$oid", "$date", "$uuid"].includes(name)) return null
@@ -16,14 +16,14 @@ function plain(value) {
     return typeof inner === "string" ? inner : Number.isNaN(moment.getTime()) ? null : moment.toISOString()
 }
 
-/** The whole value as text; null is "null", and a field that a document has not is nothing. */
+/** The whole value as text: "null" for null, and nothing for a missing field. */
 export function textOf(value, indent) {
     if (value === undefined) return ""
     if (value === null || value instanceof Number || typeof value !== "object") return String(value)
     return (indent ? null : plain(value)) ?? JSON.stringify(value, null, indent)
 }
 
-/** An array as SQL writes it, from one, or from its JSON. */
+/** A SQL array literal, from an array or its JSON text. */
 export function arrayOf(value) {
     const items = typeof value === "string" && value.trimStart().startsWith("[") ? parse(value) : value
     return !Array.isArray(items) ? textOf(items) : `{${items.map(item => item === null ? "NULL"

@@ -1,32 +1,32 @@
-// What of a table is shown, as the address says it: whoever has the address sees the same, and so do Back and Reload.
+// The view of a table, encoded in the address, so that a shared link, Back and Reload show the same.
 //
 //     #/data/main/public/flight?filter=delay+%3E+60&sort=delay&order=desc&hide=note&width=carrier:12&from=101&tab=made
 
 export class View {
-    /** `offset`: of the first row. `hidden`: names of columns. `widths`: of columns, in characters, where chosen. */
+    /** `offset` is that of the first row, `hidden` has column names, and `widths` the user's widths in characters. */
     constructor({filter = "", sorted = null, hidden = [], widths = {}, offset = 0, tab = "rows"} = {}) {
         Object.assign(this, {filter, sorted, hidden, widths, offset, tab})
     }
 
     static read(search) {
-        const given = new URLSearchParams(search), name = given.get("sort")
-        const widths = given.getAll("width").map(text => [text.slice(0, text.lastIndexOf(":")),
+        const parameters = new URLSearchParams(search), name = parameters.get("sort")
+        const widths = parameters.getAll("width").map(text => [text.slice(0, text.lastIndexOf(":")),
             parseInt(text.slice(text.lastIndexOf(":") + 1))]).filter(([, width]) => width > 0)
-        return new View({filter: given.get("filter") ?? "", hidden: given.getAll("hide"),
-            sorted: name === null ? null : {name, isDescending: given.get("order") === "desc"},
-            widths: Object.fromEntries(widths), offset: Math.max(0, parseInt(given.get("from")) - 1 || 0),
-            tab: given.get("tab") ?? "rows"})
+        return new View({filter: parameters.get("filter") ?? "", hidden: parameters.getAll("hide"),
+            sorted: name === null ? null : {name, isDescending: parameters.get("order") === "desc"},
+            widths: Object.fromEntries(widths), offset: Math.max(0, parseInt(parameters.get("from")) - 1 || 0),
+            tab: parameters.get("tab") ?? "rows"})
     }
 
-    /** The same with other parts. */
+    /** A copy with these parts changed. */
     with(parts) { return new View({...this, ...parts}) }
 
     toString() {
         const {filter, sorted, hidden, widths, offset, tab} = this
-        const given = [filter && ["filter", filter], sorted && ["sort", sorted.name],
+        const pairs = [filter && ["filter", filter], sorted && ["sort", sorted.name],
             sorted?.isDescending && ["order", "desc"], ...hidden.map(name => ["hide", name]),
             ...Object.entries(widths).map(([name, width]) => ["width", `${name}:${width}`]),
             offset > 0 && ["from", offset + 1], tab !== "rows" && ["tab", tab]].filter(Boolean)
-        return given.length ? `?${new URLSearchParams(given)}` : ""
+        return pairs.length ? `?${new URLSearchParams(pairs)}` : ""
     }
 }
