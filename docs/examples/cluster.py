@@ -34,12 +34,12 @@ class Server:
     def start(self) -> None:
         self.process = subprocess.Popen(self._command, stdout=subprocess.PIPE, text=True)
         assert self.process.stdout
-        if not self.process.stdout.readline():               # it says where it is once it is there
+        if not self.process.stdout.readline():               # it prints its URL once it is ready
             sys.exit(f"{' '.join(self._command[1:])} has ended")
 
 
 def wait_for_all(server: Server) -> None:
-    """Until three nodes vote and have all there is."""
+    """Wait until three nodes vote and have caught up."""
     while True:
         nodes = ask(nodes_at(server.address), "status")["nodes"]
         if sum(node["role"] != "learner" and node["is_alive"] and node["lag_s"] == 0 for node in nodes) == 3:
@@ -77,7 +77,7 @@ def kill_the_leader(servers: list[Server]) -> None:
         db.sql("DROP TABLE visit")
     leader.start()
     wait_for_all(servers[0])
-    print("The killed one is back, and has what it missed.")
+    print("The killed node is back, and has caught up.")
 
 
 def main() -> None:
@@ -86,23 +86,24 @@ def main() -> None:
     parser.add_argument("--sample", type=Path, default=Path("build/sample"), help="a database to begin with")
     parser.add_argument("--port", type=int, default=8642)
     parser.add_argument("--ends", action="store_true", help="do not wait for Ctrl-C")
-    chosen = parser.parse_args()
-    if not serve.is_loaded(chosen.sample):
-        serve.load(chosen.sample)
-    shutil.rmtree(chosen.folder, ignore_errors=True)
-    chosen.folder.mkdir(parents=True)
-    with phantomdb.open(chosen.sample) as db:
-        db.checkpoint(chosen.folder / "1")
-    servers = [Server(chosen.folder / "1", chosen.port)]
+    options = parser.parse_args()
+    if not serve.is_loaded(options.sample):
+        serve.load(options.sample)
+    shutil.rmtree(options.folder, ignore_errors=True)
+    options.folder.mkdir(parents=True)
+    with phantomdb.open(options.sample) as db:
+        db.checkpoint(options.folder / "1")
+    servers = [Server(options.folder / "1", options.port)]
     try:
         print("Two servers join a third one, and copy its database ...", flush=True)
-        servers += [Server(chosen.folder / str(place + 1), chosen.port + place * STEP, chosen.port) for place in (1, 2)]
+        servers += [Server(options.folder / str(index + 1), options.port + index * STEP, options.port)
+                    for index in (1, 2)]
         wait_for_all(servers[0])
         kill_the_leader(servers)
         urls = "\n".join(f"  http://127.0.0.1:{server.port}   phantomdb://{server.address}" for server in servers)
         print(f"\nThree nodes:\n\n{urls}\n\n  phantomdb cluster status {servers[0].address}\n"
-              f"  http://127.0.0.1:{chosen.port}/#/nodes", flush=True)
-        if not chosen.ends:
+              f"  http://127.0.0.1:{options.port}/#/nodes", flush=True)
+        if not options.ends:
             print("\nCtrl-C ends them.", flush=True)
             threading.Event().wait()
     except KeyboardInterrupt:

@@ -1,4 +1,4 @@
-"""Money moved by several threads under the serializable default: nothing is lost, nothing is made."""
+"""Several threads move money under serializable isolation, the default: none is lost, none is created."""
 from __future__ import annotations
 
 import random
@@ -11,8 +11,8 @@ import phantomdb
 
 ACCOUNTS, START_CENTS = 16, 100_000
 THREADS, TRANSFERS_PER_THREAD = 4, 400
-SWITCH_INTERVAL_S = 2e-5                 # Python hands over between threads every 5 ms; here they shall get in each
-#                                          other's way all the time
+# Python switches threads every 5 ms; here they should get in each other's way all the time.
+SWITCH_INTERVAL_S = 2e-5
 
 
 class Outcome(NamedTuple):
@@ -44,11 +44,11 @@ def move(db: phantomdb.Database) -> Outcome:
     done = threading.Event()
 
     def transfer_some(thread: int) -> None:
-        chosen = random.Random(thread)
+        generator = random.Random(thread)
         try:
             for _ in range(TRANSFERS_PER_THREAD):
-                source, target = chosen.sample(range(ACCOUNTS), 2)
-                cents = chosen.randrange(1, 500)
+                source, target = generator.sample(range(ACCOUNTS), 2)
+                cents = generator.randrange(1, 500)
 
                 def transfer(txn: phantomdb.Transaction, source: int = source, target: int = target,
                              cents: int = cents) -> None:
@@ -59,7 +59,7 @@ def move(db: phantomdb.Database) -> Outcome:
                         txn.kv.put(account(target), b"%d" % (int(txn.kv.get(account(target)) or 0) + cents))
 
                 db.run(transfer)
-        except Exception as error:       # noqa: BLE001 - told by the main thread
+        except Exception as error:       # noqa: BLE001 - raised by the main thread
             errors.append(error)
 
     def audit() -> None:

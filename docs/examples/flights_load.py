@@ -1,9 +1,9 @@
-"""Loads the tables, one transaction a batch, and says so after each commit: the process that the demo kills.
+"""Loads the tables, one transaction per batch, and reports each commit. The demo kills this process.
 
     python flights_load.py FOLDER
 
-Each line of output is a number of batches whose commits have returned. Once it is out, the promise holds: these rows
-survive whatever happens to this process (and, with durability "commit", to the machine).
+Each line of output is the number of batches whose commits have returned. Once it is printed, these rows survive
+whatever happens to this process (and, with durability "commit", to the machine).
 """
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The same flights as SQL tables: loaded as Arrow, ten questions, each answer computed again from the source in Python.
 
-    airlines <-- flights --> airports <-- weather          planes stand alone: for 721 of the tail numbers there is none
+    airlines <-- flights --> airports <-- weather          planes stand alone: 721 tail numbers have no plane
 """
 from __future__ import annotations
 
@@ -45,17 +45,17 @@ Source = list[dict[str, Any]]
 
 def arrow_tables() -> dict[str, pa.Table]:
     """Types are Arrow's guesses; NA is NULL."""
-    found = {}
+    by_name = {}
     for name in ORDER:
         file = next(table.file for table in tables.TABLES if table.name == name)
         path = tables.folder() / file
         options = csv.ConvertOptions(null_values=["NA", ""], strings_can_be_null=True)
         if path.suffix == ".zip":
             with zipfile.ZipFile(path) as archive, archive.open(path.stem) as packed:
-                found[name] = csv.read_csv(packed, convert_options=options)
+                by_name[name] = csv.read_csv(packed, convert_options=options)
         else:
-            found[name] = csv.read_csv(path, convert_options=options)
-    return found
+            by_name[name] = csv.read_csv(path, convert_options=options)
+    return by_name
 
 
 def load(db: phantomdb.Database, data: dict[str, pa.Table]) -> tuple[int, float]:
@@ -69,7 +69,7 @@ def load(db: phantomdb.Database, data: dict[str, pa.Table]) -> tuple[int, float]
 # ---------------------------------------------------------------- ten questions
 
 class Question(NamedTuple):
-    """What is asked, how, and the same from the source rows of flights (and all tables) in plain Python."""
+    """A question, its SQL, and a function that computes the same answer from the source rows in plain Python."""
 
     text: str
     sql: str
@@ -96,10 +96,10 @@ def _quantiles(flights: Source, data: dict[str, pa.Table]) -> list[Row]:
 
 def _percentile(values: list[int], share: float) -> float:
     values = sorted(values)
-    place = (len(values) - 1) * share
-    low = math.floor(place)
+    position = (len(values) - 1) * share
+    low = math.floor(position)
     high = min(low + 1, len(values) - 1)
-    return values[low] + (values[high] - values[low]) * (place - low)
+    return values[low] + (values[high] - values[low]) * (position - low)
 
 
 def _days(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
@@ -118,8 +118,8 @@ def _turnarounds(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
     for flight in flights:
         if flight["tailnum"] is not None:
             days[flight["tailnum"]].append(datetime.date(flight["year"], flight["month"], flight["day"]))
-    gaps = [(plane, (after - before).days) for plane, found in days.items()
-            for before, after in itertools.pairwise(sorted(found))]
+    gaps = [(plane, (after - before).days) for plane, dates in days.items()
+            for before, after in itertools.pairwise(sorted(dates))]
     return sorted(gaps, key=lambda row: (-row[1], row[0]))[:5]
 
 
@@ -177,8 +177,8 @@ def _cancelled(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
 def _farthest(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
     best: dict[str, tuple[int, str, int]] = {}
     for flight in flights:
-        place = (-flight["distance"], flight["dest"], flight["flight"])
-        best[flight["origin"]] = min(best.get(flight["origin"], place), place)
+        rank = (-flight["distance"], flight["dest"], flight["flight"])
+        best[flight["origin"]] = min(best.get(flight["origin"], rank), rank)
     return [(origin, dest, -distance) for origin, (distance, dest, _) in sorted(best.items())]
 
 
@@ -223,26 +223,26 @@ QUESTIONS = [
             SELECT r.tailnum, l.leg, r.length + 1
             FROM runs r JOIN legs l ON l.tailnum = r.tailnum AND l.leg = r.leg + 1 WHERE l.is_late)
         SELECT tailnum, length FROM runs ORDER BY length DESC, tailnum LIMIT 1""", _chain),
-    Question("How many tail numbers are of no known plane, and how often do they fly?", """
+    Question("How many tail numbers belong to no known plane, and how often do they fly?", """
         SELECT count(DISTINCT tailnum) AS planes, count(*) AS flights FROM flights f
         WHERE tailnum IS NOT NULL AND NOT EXISTS (SELECT FROM planes p WHERE p.tailnum = f.tailnum)""", _unknown),
     Question("In which months are most flights cancelled?", """
         SELECT month, count(*) FILTER (WHERE dep_time IS NULL) AS cancelled,
             100.0::double precision * count(*) FILTER (WHERE dep_time IS NULL) / count(*) AS percent
         FROM flights GROUP BY month ORDER BY percent DESC LIMIT 3""", _cancelled),
-    Question("Where does one get farthest from each airport?", """
+    Question("What is the farthest destination from each airport?", """
         SELECT DISTINCT ON (origin) origin, dest, distance FROM flights
         ORDER BY origin, distance DESC, dest""", _farthest),
 ]
 
 
-def is_same(found: list[Row], expected: list[Row]) -> bool:
-    """Numbers that were divided are the same up to the last digits."""
-    return len(found) == len(expected) and all(
+def is_same(actual: list[Row], expected: list[Row]) -> bool:
+    """Compares rows; floats may differ in their last digits."""
+    return len(actual) == len(expected) and all(
         len(one) == len(other) and all(
             math.isclose(a, b, rel_tol=1e-9) if isinstance(a, float) or isinstance(b, float) else a == b
             for a, b in zip(one, other, strict=True))
-        for one, other in zip(found, expected, strict=True))
+        for one, other in zip(actual, expected, strict=True))
 
 
 # ---------------------------------------------------------------- a plot
@@ -257,7 +257,7 @@ def plot(data: pa.Table, path: str) -> None:
     import logging
 
     import matplotlib
-    logging.getLogger("matplotlib").setLevel(logging.ERROR)              # it tells when it looks for fonts
+    logging.getLogger("matplotlib").setLevel(logging.ERROR)              # silence its font messages
     matplotlib.use("Agg")
     import pyarrow.compute as pc
     from matplotlib import pyplot

@@ -1,9 +1,9 @@
-"""Moves money between accounts, an SQL transaction each, and says so after each: the process that the demo kills.
+"""Moves money between accounts, one SQL transaction each, and reports each commit. The demo kills this process.
 
     python flights_transfers.py FOLDER
 
 The two updates of a transfer and its line in the journal are one transaction. Whenever the process dies, both accounts
-have changed or none, and each transfer that was said is in the journal.
+have changed or neither has, and each reported transfer is in the journal.
 """
 from __future__ import annotations
 
@@ -32,10 +32,10 @@ def transfer(db: phantomdb.Database, number: int, source: int, target: int, amou
 def main(folder: str) -> None:
     db = phantomdb.open(folder)
     db.sql(SCHEMA)
-    chosen = random.Random(1)
+    generator = random.Random(1)
     for number in range(1, 1_000_000):
-        source, target = chosen.sample(range(1, ACCOUNTS + 1), 2)
-        transfer(db, number, source, target, chosen.randrange(1, 10))
+        source, target = generator.sample(range(1, ACCOUNTS + 1), 2)
+        transfer(db, number, source, target, generator.randrange(1, 10))
         os.write(1, b"%d\n" % number)
 
 

@@ -18,11 +18,11 @@ import phantomdb
 from phantomdb.server import ServerOptions
 from phantomdb.server.run import serve
 
-READY = "sample_is_loaded"               # a table that is made last
+READY = "sample_is_loaded"               # the table that is created last
 
 
 def load(folder: Path) -> None:
-    """About 410,000 rows and 235,000 documents. What an interrupted run left is made anew."""
+    """About 410,000 rows and 235,000 documents. Whatever an interrupted run has left is replaced."""
     shutil.rmtree(folder, ignore_errors=True)
     print("Loading flights, airports, weather, planes, cities and countries ...", flush=True)
     began = time.perf_counter()
@@ -57,10 +57,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("folder", type=Path, nargs="?", default=Path("build/sample"))
     parser.add_argument("--port", type=int, default=8642)
-    chosen = parser.parse_args()
-    if not is_loaded(chosen.folder):
-        load(chosen.folder)
-    serve(chosen.folder, "127.0.0.1", chosen.port, ServerOptions(), log_level="warning", started=show)
+    options = parser.parse_args()
+    if not is_loaded(options.folder):
+        load(options.folder)
+    serve(options.folder, "127.0.0.1", options.port, ServerOptions(), log_level="warning", started=show)
 
 
 if __name__ == "__main__":
