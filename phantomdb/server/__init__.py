@@ -1,4 +1,4 @@
-"""PhantomDB over HTTP: all languages of a database for programs that are elsewhere, and for browsers.
+"""PhantomDB over HTTP: all languages of a database, for remote programs and browsers.
 
     phantomdb serve DIR                                    from the command line
     app = phantomdb.server.application(db)                 as an ASGI application, to mount or to test
@@ -26,7 +26,7 @@ __all__ = ["ServerOptions", "application"]
 
 
 def __getattr__(name: str) -> object:
-    """The command line knows the options without loading a web server."""
+    """Imports lazily, so that the command line can read the options without loading a web server."""
     if name != "application":
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     from phantomdb.server.parts import application

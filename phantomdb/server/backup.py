@@ -1,4 +1,4 @@
-"""POST /backup: a copy of the database on the server's disk, of one moment, while everybody works."""
+"""POST /backup: a consistent copy of the running database on the server's disk."""
 from __future__ import annotations
 
 import os
@@ -25,7 +25,7 @@ class Backup(msgspec.Struct):
 
 
 async def backup(call: Call[BackupRequest]) -> Response:
-    """Of a cluster each node makes its own, with all that was committed before the call."""
+    """In a cluster, the node that is asked makes the backup, with all that was committed before the call."""
     service, body = call.service, call.body
     require(service.caller(call.request).role, Role.ADMIN, "make a backup")
     if not all(os.path.isabs(path) for path in (body.path, body.since) if path is not None):

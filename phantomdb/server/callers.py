@@ -1,13 +1,14 @@
-"""Who asks, and what that one may do.
+"""Authentication: who sends a request, and with which role.
 
-With keys (keys.py), whoever shows one. Without, the server trusts whoever sits at the same machine, and nobody else.
+With keys (keys.py), a caller must present one. Without keys, the server trusts only users of the same machine.
 
-A browser on that machine runs what any web page says, so what it sends is looked at: a page of another origin is not
-the local user (`Origin` or `Sec-Fetch-Site` tell), nor is one that has given its own name our address (DNS rebinding;
-`Host` has that name). What a page may send without asking for leave first has no JSON body (operations.py wants one).
+A browser on that machine runs any web page's code, so its headers are checked. A page of another origin is not the
+local user (`Origin` or `Sec-Fetch-Site` reveal it), nor is a page whose domain resolves to our address (DNS rebinding;
+`Host` reveals it). A request that a page may send without a CORS preflight cannot have a JSON body, which operations.py
+requires.
 
-A key may be removed while its holder is at work. Nothing begins with it any more, and what goes on by itself is ended:
-it has said how to Callers.watch().
+A key may be removed while it is in use. New requests with it are refused, and long-running work is ended by the
+callback that it has given to Callers.watch().
 """
 from __future__ import annotations
 
@@ -24,12 +25,12 @@ from phantomdb.server.failures import Forbidden, Overloaded, Unauthorized
 from phantomdb.server.keys import Key, KeyRing
 
 CHECKS_MAX = 32                          # keys that wait to be checked; each takes a twentieth of a second
-LOOK_S = 0.5                             # between two looks for removed keys, while anybody is at work
+LOOK_S = 0.5                             # between checks for removed keys, while any caller is watched
 
 
 @dataclass(frozen=True, slots=True)
 class Caller:
-    """`name`: what current_user gives and the log says. `key`: None is the user at this machine, while there are no
+    """`name` is what current_user returns and the log shows. `key` is None for the local user of a server without
     keys."""
 
     name: str
@@ -60,7 +61,7 @@ def host_of(authority: str) -> str:
 
 
 def is_cross_site(headers: Mapping[str, str], allowed: Collection[str] = ()) -> bool:
-    """Whether a browser sends it for a page that is neither ours nor of an origin that is `allowed`."""
+    """Whether a browser sends the request for a page that is neither ours nor of an `allowed` origin."""
     if headers.get("origin") in allowed:
         return False
     if headers.get("sec-fetch-site", "same-origin") not in ("same-origin", "none"):
@@ -71,7 +72,7 @@ def is_cross_site(headers: Mapping[str, str], allowed: Collection[str] = ()) -> 
 
 def local_caller(client: str | None, headers: Mapping[str, str], allowed: Collection[str] = ()
                  ) -> Caller | PhantomError:
-    """The user at this machine, or why it is not known to be one. `client`: the address it comes from."""
+    """The local user, or the error that says why the request is not accepted as local. `client` is its address."""
     if client is None or not is_loopback(client):
         return Forbidden("without keys only this machine may use the database",
                          hint="phantomdb keys add DIR NAME makes one")
@@ -83,17 +84,17 @@ def local_caller(client: str | None, headers: Mapping[str, str], allowed: Collec
 
 
 class Callers:
-    """Of one server."""
+    """Authenticates the callers of one server."""
 
     def __init__(self, keys: KeyRing, allowed_origins: Collection[str] = ()) -> None:
         self._keys, self._allowed_origins = keys, allowed_origins
-        self._checker = ThreadPoolExecutor(1, "phantomdb-keys")      # one: guesses cost an attacker's time, not ours
+        self._checker = ThreadPoolExecutor(1, "phantomdb-keys")      # one thread limits what guessing costs us
         self._waiting = 0
         self._watched: dict[object, tuple[Caller, Callable[[], object]]] = {}
         self._timer: asyncio.TimerHandle | None = None
 
     async def of(self, client: str | None, headers: Mapping[str, str]) -> Caller | PhantomError:
-        """Who sends a request, or the error that whoever wants to know is to raise."""
+        """The caller of a request, or the error to raise if the route needs a caller."""
         kind, _, key = headers.get("authorization", "").partition(" ")
         try:
             if kind.lower() == "bearer":
@@ -103,29 +104,29 @@ class Callers:
             return error
 
     async def by_key(self, text: str) -> Caller:
-        """Of a WebSocket it comes in the first message. Unauthorized, Overloaded; CorruptionError."""
+        """A WebSocket sends its key in the first message. Raises Unauthorized, Overloaded or CorruptionError."""
         key = self._keys.remembered(text)
         if key is None:
             candidate = self._keys.candidate(text)
             if candidate is None or not await self._check(text, candidate):
-                raise Unauthorized("this is no key, or one that was removed")
+                raise Unauthorized("the key is not valid, or was removed")
             self._keys.remember(text, key := candidate)
         return Caller(key.name, Role[key.role.upper()], key)
 
     def knows(self, caller: Caller) -> bool:
-        """Whether who was let in still would be."""
+        """Whether an admitted caller would still be admitted."""
         try:
             return self._keys.is_empty if caller.key is None else self._keys.has(caller.key)
         except CorruptionError:
             return False
 
     def require(self, caller: Caller) -> None:
-        """Unauthorized."""
+        """Raises Unauthorized if the caller is no longer admitted."""
         if not self.knows(caller):
-            raise Unauthorized("the key was removed" if caller.key else "there are keys now: show one")
+            raise Unauthorized("the key was removed" if caller.key else "the server has keys now: send one")
 
     def watch(self, caller: Caller, end: Callable[[], object]) -> Callable[[], None]:
-        """`end` is called soon after the caller's key is removed, until the function that this returns is called."""
+        """Call `end` soon after the caller's key is removed. The returned function cancels the watch."""
         token = object()
         self._watched[token] = caller, end
         if self._timer is None:

@@ -1,4 +1,4 @@
-"""GET /catalog: what there is, for whoever wants to show it or to write queries."""
+"""GET /catalog: the tables, collections and views, for tools that display them or build queries."""
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Literal
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class CatalogColumn(msgspec.Struct, omit_defaults=True):
-    """`type` and `default`: as SQL spells them. Of a collection, a field that is known."""
+    """A column, or a known field of a collection. `type` and `default` are SQL text."""
 
     name: str
     type: str

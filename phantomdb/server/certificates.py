@@ -1,7 +1,7 @@
-"""The certificate that the server shows. One that is exchanged for another counts for the next connection.
+"""The server's TLS certificate. A replaced certificate is used for new connections.
 
-    certificate.pem, key.pem --changed--> tried by themselves --whole, and fit--> shown from now on
-                                                             '-> else a line of the log, and the old one stays
+    certificate.pem, key.pem --changed--> loaded for a test --valid, and matching--> used from now on
+                                                           '-> otherwise a warning, and the old one stays
 """
 from __future__ import annotations
 
@@ -19,29 +19,30 @@ log = logging.getLogger("phantomdb.server")
 
 
 def tls_context(certificate: Path | None, key: Path | None) -> ssl.SSLContext | None:
-    """None without a certificate, whose file may have the key, too. OSError: a file cannot be read; InvalidArgument."""
+    """None without a certificate. The certificate's file may hold the key, too. Raises OSError if a file cannot be
+    read, and InvalidArgument."""
     if certificate is None:
         if key is not None:
-            raise InvalidArgument("--certificate-key is the key of a certificate: say --certificate, too")
+            raise InvalidArgument("--certificate-key needs --certificate")
         return None
     for file in filter(None, (certificate, key)):
-        file.read_bytes()                                    # the error names the file, which that of OpenSSL does not
+        file.read_bytes()                                    # unlike OpenSSL's error, this one names the file
 
     def password() -> str:
-        raise InvalidArgument(f"{key or certificate} is encrypted; a server has nobody to ask for the password")
+        raise InvalidArgument(f"{key or certificate} is encrypted; the server cannot ask for its password")
 
     tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     try:
         tls.load_cert_chain(certificate, key, password)
     except ssl.SSLError as error:
-        raise InvalidArgument(f"{certificate} and {key or 'the key in it'} are no certificate and its key in PEM: "
+        raise InvalidArgument(f"{certificate} and {key or 'the key in it'} are not a certificate and its key in PEM: "
                               f"{error.reason or error}") from None
     return tls
 
 
 @contextmanager
 def renewing(tls: ssl.SSLContext, certificate: Path, key: Path | None) -> Iterator[None]:
-    """Looks every second whether the files have changed."""
+    """Reloads the certificate when its files change; checks every second."""
     has_ended = threading.Event()
 
     def state() -> list[int]:
@@ -51,11 +52,11 @@ def renewing(tls: ssl.SSLContext, certificate: Path, key: Path | None) -> Iterat
             return []
 
     def look() -> None:
-        shown = state()
+        loaded = state()
         while not has_ended.wait(LOOK_S):
-            if (now := state()) in (shown, []):
+            if (now := state()) in (loaded, []):
                 continue
-            shown = now
+            loaded = now
             try:
                 tls_context(certificate, key)
                 tls.load_cert_chain(certificate, key)

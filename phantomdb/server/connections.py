@@ -1,5 +1,5 @@
-"""Connections that waste the server's time are closed: those that send the head of a request too slowly or without end,
-and those that do not read what they are sent. uvicorn bounds only the time between two requests.
+"""Closes connections that send a request's head too slowly or without end, or that do not read their answers. uvicorn
+only limits the time between two requests.
 """
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ else:
 
 HEAD_TIMEOUT_S = 10.0
 HEAD_BYTES_MAX = 64 << 10
-READ_TIMEOUT_S = 30.0                    # in which a client takes what is waiting for it, 64 KiB or a piece of a stream
+READ_TIMEOUT_S = 30.0                    # for a client to read what is buffered: 64 KiB or a piece of a stream
 
 
 class Connection(Protocol):               # type: ignore[misc]
-    """uvicorn's, with two timers."""
+    """uvicorn's HTTP protocol with two timers."""
 
     head_timeout_s, read_timeout_s = HEAD_TIMEOUT_S, READ_TIMEOUT_S
 
@@ -69,7 +69,7 @@ class Connection(Protocol):               # type: ignore[misc]
             self._read_timer = None
 
     def shutdown(self) -> None:
-        """The server ends. Events never end by themselves: their client finds the next server."""
+        """Event streams never end by themselves, so close them at shutdown; their clients reconnect."""
         if self.scope is not None and self.scope.get("state", {}).get("is_endless"):
             self.transport.close()
         else:

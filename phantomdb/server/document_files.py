@@ -1,6 +1,6 @@
-"""Documents as files: a document a line, or a table with a column for each of their fields.
+"""Writes documents as files: one document per line, or a table with a column for each field.
 
-Which fields there are is known when the last document has been seen. So for a table they wait in a temporary file.
+The columns of a table are only known after the last document, so the documents are spooled to a temporary file.
 """
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ if TYPE_CHECKING:
     from phantomdb.server.streams import Pieces
 
 MEDIA_TYPES = (LINES, FOR_PEOPLE, CSV, EXCEL)
-SIGN_BATCHES = 50                        # after which the client hears that a table is being made
+SIGN_BATCHES = 50                        # batches between two keep-alives while spooling
 _SIZE = struct.Struct("<I")
-Fetch = Callable[[int], list[Any]]       # so many documents; fewer at the end
+Fetch = Callable[[int], list[Any]]       # returns that many documents; fewer at the end
 
 
 def write_documents(fetch: Fetch, file: Pieces, media_type: str, encode: Callable[[Any], bytes], folder: str | None
                     ) -> None:
-    """`encode`: as JSON, which values inside of others become in a table, too. `folder`: for the temporary file."""
+    """`encode` writes JSON, also for nested values in a table. `folder` is for the temporary file."""
     if media_type == LINES:
         while batch := fetch(BATCH_ROWS):
             file.write(b"".join([encode(one) + b"\n" for one in batch]))
@@ -52,22 +52,22 @@ def write_documents(fetch: Fetch, file: Pieces, media_type: str, encode: Callabl
 
 
 class _Table:
-    """Documents as rows, each value as a text; where it `has_numbers`, numbers and truth stay what they are."""
+    """Documents as rows of text; with `has_numbers`, numbers and booleans keep their types."""
 
     def __init__(self, names: tuple[str, ...], file: IO[bytes], encode: Callable[[Any], bytes], *, has_numbers: bool
                  ) -> None:
         self.names, self.types = names, (ANY if has_numbers else TEXT,) * len(names)
         self._documents, self._encode = _documents(file), encode
-        self._kept = (str, bool, int, float, Decimal) if has_numbers else (str,)
+        self._unconverted = (str, bool, int, float, Decimal) if has_numbers else (str,)
 
     def fetchmany(self, size: int = 1) -> list[tuple[Any, ...]]:
         return [tuple([self._cell(fields.get(name)) for name in self.names])
                 for _, fields in zip(range(size), self._documents, strict=False)]
 
     def _cell(self, value: Any) -> Any:
-        if value is None or isinstance(value, self._kept):
+        if value is None or isinstance(value, self._unconverted):
             return value
-        if isinstance(value, datetime.datetime):             # of documents they are UTC
+        if isinstance(value, datetime.datetime):             # datetimes in documents are UTC
             return value.isoformat() + ("Z" if value.tzinfo is None else "")
         return self._encode(value).decode() if isinstance(value, dict | list | bool | float) else str(value)
 

@@ -3,8 +3,8 @@
     POST /collections/city/find {"filter": {"population": {"$gt": 1000000}}, "sort": {"name": 1}}
     GET  /collections/city/2988507                                   an _id: JSON, 24 hexadecimal digits, or else text
 
-A call is `collection.<method>(**arguments)`, no more: what the document frontend can do, and how it says no, is its own
-business.
+A call is just `collection.<method>(**arguments)`: the document frontend decides what it accepts and which errors it
+raises.
 """
 from __future__ import annotations
 
@@ -40,11 +40,11 @@ _MISREAD = (TypeError, ValueError, ArithmeticError, LookupError, AttributeError,
 # -------------------------------------------------------------------- documents as text
 
 def _default(value: Any) -> Any:
-    """What JSON has not."""
+    """Encodes the types that JSON lacks."""
     try:
         return json_util.default(value, _OPTIONS)
     except TypeError:
-        return str(value)                                    # SQL's dates and times, which BSON has not
+        return str(value)                                    # SQL's dates and times, which BSON lacks
 
 
 def encode(value: Any) -> bytes:
@@ -56,7 +56,7 @@ def encode(value: Any) -> bytes:
 
 
 def decode(text: bytes | str) -> dict[str, Any]:
-    """RequestError: it is no JSON; Invalid."""
+    """Raises RequestError if the text is not JSON, and Invalid if it is not an Extended JSON object."""
     try:
         document = json_util.loads(text, json_options=_OPTIONS)
     except (json.JSONDecodeError, UnicodeDecodeError) as error:
@@ -69,7 +69,7 @@ def decode(text: bytes | str) -> dict[str, Any]:
 
 
 def identity(text: str) -> Any:
-    """The _id that stands in an address."""
+    """The _id in a URL."""
     if _OBJECT_ID.fullmatch(text):
         return ObjectId(text)
     try:
@@ -81,11 +81,11 @@ def identity(text: str) -> Any:
 # -------------------------------------------------------------------- calls
 
 def _members(*names: str) -> Callable[[Any], dict[str, Any]]:
-    """Of PyMongo's results."""
+    """A function that picks these attributes from a PyMongo result."""
     return lambda result: {name: getattr(result, name) for name in names}
 
 
-_FOUND = {"filter": dict[str, Any], "projection?": dict[str, Any] | list[str], "sort?": dict[str, Any], "skip?": int,
+_FIND = {"filter": dict[str, Any], "projection?": dict[str, Any] | list[str], "sort?": dict[str, Any], "skip?": int,
           "limit?": int}
 _UPDATE = {"filter": dict[str, Any], "update": dict[str, Any] | list[dict[str, Any]], "upsert?": bool,
            "array_filters?": list[dict[str, Any]]}
@@ -94,11 +94,11 @@ _FILTER = {"filter": dict[str, Any]}
 
 
 class Method(NamedTuple):
-    """`arguments`: those most used, for the description; "?" ends the name of one that may be left out. `shown`: what
-    the answer has of the result; None: it is a series of documents."""
+    """`arguments` lists the common ones for the OpenAPI description; "?" marks an optional one. `to_answer` converts
+    the result; None means that the result is a cursor."""
 
     arguments: dict[str, Any]
-    shown: Callable[[Any], dict[str, Any]] | None = None
+    to_answer: Callable[[Any], dict[str, Any]] | None = None
 
 
 _updated = _members("matched_count", "modified_count", "upserted_id")
@@ -110,9 +110,9 @@ def _as(name: str) -> Callable[[Any], dict[str, Any]]:
 
 
 METHODS = {
-    "find": Method({**_FOUND, "batch_size?": int}),
+    "find": Method({**_FIND, "batch_size?": int}),
     "aggregate": Method({"pipeline": list[dict[str, Any]]}), "list_indexes": Method({}),
-    "find_one": Method(_FOUND, _as("document")),
+    "find_one": Method(_FIND, _as("document")),
     "find_one_and_update": Method(_UPDATE, _as("document")),
     "find_one_and_replace": Method(_REPLACE, _as("document")),
     "find_one_and_delete": Method(_FILTER, _as("document")),
@@ -128,14 +128,14 @@ METHODS = {
 
 
 def call_method(session: Session, collection: str, method: str, arguments: Mapping[str, Any]) -> Any:
-    """Invalid: the arguments make no sense; errors of the call."""
+    """Raises Invalid for wrong arguments, and the errors of the call."""
     if "session" in arguments:
         raise Invalid("the transaction is named by the header Phantom-Transaction")
     return _checked(lambda: getattr(session.frontend("document").collection(collection), method)(**arguments))
 
 
 def _checked(work: Callable[[], Any]) -> Any:
-    """As PyMongo's, calls refuse wrong arguments by Python's own errors."""
+    """Turns the built-in errors with which calls refuse wrong arguments, as in PyMongo, into Invalid."""
     try:
         return work()
     except PhantomError:
@@ -146,14 +146,14 @@ def _checked(work: Callable[[], Any]) -> Any:
 
 async def _answer(call: Call[Any], collection: str, method: str, arguments: dict[str, Any], limit: int | None = None
                   ) -> Response:
-    shown = METHODS[method].shown
-    if shown is None:
+    to_answer = METHODS[method].to_answer
+    if to_answer is None:
         media_type = wanted(call.request.headers.get("accept", ""), MEDIA_TYPES)
         if media_type is not None:
             return await streamed(call, media_type, partial(_write, collection, method, arguments, media_type))
         return await Pages(call, limit, partial(_documents, collection, method, arguments)).answer(call.request)
     return Response(await call.service.run(
-        call.request, lambda session: encode(shown(call_method(session, collection, method, arguments)))),
+        call.request, lambda session: encode(to_answer(call_method(session, collection, method, arguments)))),
         media_type=JSON)
 
 
@@ -202,7 +202,7 @@ class DocumentPath(CollectionPath):
 
 
 class Search(msgspec.Struct, forbid_unknown_fields=True):
-    """`filter`, `projection`, `sort`: JSON text. `limit`: documents of a page, at most."""
+    """`filter`, `projection`, `sort`: JSON text. `limit`: the most documents on a page."""
 
     filter: str = "{}"
     projection: str | None = None
@@ -232,7 +232,7 @@ class Collections(msgspec.Struct):
 
 
 def _body(method: str) -> type:
-    """Its arguments as a type, which only the description uses."""
+    """The method's arguments as a type, used only for the OpenAPI description."""
     arguments = METHODS[method].arguments.items()
     required = [(name, type_) for name, type_ in arguments if not name.endswith("?")]
     optional = [(name.rstrip("?"), type_, None) for name, type_ in arguments if name.endswith("?")]
@@ -246,8 +246,8 @@ def _method(name: str) -> Operation:
 
     return Operation("POST", f"/collections/{{name}}/{name}", run, f"{name}() of PyMongo's collections",
                      path_types=CollectionPath, body=_body(name), read=decode,
-                     answer=Documents if METHODS[name].shown is None else dict,
-                     answer_types=(JSON, *MEDIA_TYPES) if METHODS[name].shown is None else (JSON,))
+                     answer=Documents if METHODS[name].to_answer is None else dict,
+                     answer_types=(JSON, *MEDIA_TYPES) if METHODS[name].to_answer is None else (JSON,))
 
 
 async def search(call: Call[None]) -> Response:
@@ -267,7 +267,7 @@ async def list_collections(call: Call[None]) -> Response:
 
 
 def _by_id(call: Call[Any]) -> dict[str, Any]:
-    """A filter. The _id is a value, whatever operators it may look like."""
+    """The filter for the URL's _id, which is compared as a value even if it looks like an operator."""
     return {"_id": {"$eq": identity(call.path.id)}}
 
 
@@ -291,7 +291,7 @@ async def delete_document(call: Call[None]) -> Response:
 
 
 OPERATIONS = (
-    Operation("GET", "/collections", list_collections, "Collections, and SQL tables, which are some too",
+    Operation("GET", "/collections", list_collections, "Collections, including SQL tables",
               answer=Collections),
     Operation("GET", "/collections/{name}", search, "Documents, page by page", path_types=CollectionPath, query=Search,
               answer=Documents, answer_types=(JSON, *MEDIA_TYPES)),

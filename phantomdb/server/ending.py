@@ -1,9 +1,9 @@
-"""The end of a server's process comes in its time, whatever holds it up.
+"""Makes the server's process end in time, whatever holds it up.
 
     SIGTERM --> requests end --> database closes --> leave_if_told()
        '------- shutdown_timeout_s and GRACE_S later: the process ends all the same
 
-Nothing is lost then: what was acknowledged is in the database's log.
+A forced exit loses nothing: every acknowledged commit is in the database's log.
 """
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ import uvicorn
 
 GRACE_S = 5.0                            # for the database to close after the last request
 log = logging.getLogger("phantomdb.server")
-_told = threading.Event()                # somebody has told the process to end
+_told = threading.Event()                # the process was told to end
 
 
 class Deadline:
-    """Begins when somebody tells the process to end."""
+    """The shutdown timer. It starts when the process is told to end."""
 
     def __init__(self, duration_s: float) -> None:
         self._duration_s = duration_s
@@ -46,12 +46,12 @@ class Deadline:
 
     @staticmethod
     def _end() -> None:
-        log.warning("the end took too long: what still ran is cut")
+        log.warning("the shutdown took too long: exiting with work still running")
         _leave()
 
 
 class Server(uvicorn.Server):
-    """uvicorn's, whose end has a deadline."""
+    """uvicorn's server with a deadline for its shutdown."""
 
     def __init__(self, config: uvicorn.Config, deadline: Deadline) -> None:
         super().__init__(config)
@@ -62,15 +62,15 @@ class Server(uvicorn.Server):
         super().handle_exit(sig, frame)
 
     async def main_loop(self) -> None:
-        """A signal that came before uvicorn takes them may have been lost: Python drops what its handler raises in the
-        callback of a weak reference, as an import has."""
+        """A signal that came before uvicorn installed its handlers may have been lost: Python ignores what a handler
+        raises inside a weak reference's callback, and imports run such callbacks."""
         self.should_exit = self.should_exit or self._deadline.has_begun
         await super().main_loop()
 
 
 def leave_if_told() -> None:
-    """Ends a process whose database is closed. Python's own way waits for threads, and frees what a statement has left,
-    which may take as long as the statement would have."""
+    """Exit at once if the process was told to end; the database must be closed. A normal exit waits for threads and
+    frees what a statement has left, which may take as long as the statement would have."""
     if _told.is_set():
         _leave()
 

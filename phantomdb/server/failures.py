@@ -1,7 +1,7 @@
 """Errors as answers: {"error": {"code", "message", "sqlstate"?, "position"?, "detail"?, "hint"?}} and a status.
 
-`code` is the contract, as in the library. The status says who is to act: 400 and 422 the one who wrote the request, 409
-and 503 whoever may send it again, 500 us.
+`code` is the contract, as in the library. The status says who has to act: 400 and 422 mean that the request is wrong,
+409 and 503 that it may be retried, 500 that the server has a fault.
 """
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class RequestError(PhantomError):
 
     code: ClassVar[str] = "bad_request"
     status: ClassVar[int] = 400
-    advice = "the request makes no sense"
+    advice = "the request is not valid"
 
     def __init__(self, message: str | None = None, *, hint: str | None = None) -> None:
         super().__init__(message)
@@ -35,11 +35,11 @@ class RequestError(PhantomError):
 
 
 class Unauthorized(RequestError):
-    code, status, advice = "unauthorized", 401, "this server wants a key: Authorization: Bearer KEY"
+    code, status, advice = "unauthorized", 401, "this server requires a key: Authorization: Bearer KEY"
 
 
 class Forbidden(RequestError):
-    code, status, advice = "forbidden", 403, "this request is not allowed from where it comes"
+    code, status, advice = "forbidden", 403, "this request is not allowed from this address or origin"
 
 
 class NotFound(RequestError):
@@ -47,11 +47,11 @@ class NotFound(RequestError):
 
 
 class NotAllowed(RequestError):
-    code, status, advice = "method_not_allowed", 405, "this method is not for this address"
+    code, status, advice = "method_not_allowed", 405, "this method is not allowed for this path"
 
 
 class NotAcceptable(RequestError):
-    code, status, advice = "not_acceptable", 406, "the answer cannot have the form that Accept asks for"
+    code, status, advice = "not_acceptable", 406, "none of the media types in Accept is available"
 
 
 class BodyTimeout(RequestError):
@@ -68,14 +68,14 @@ class WrongMediaType(RequestError):
 
 
 class Invalid(RequestError):
-    code, status, advice = "invalid_request", 422, "the request has not the form that is expected"
+    code, status, advice = "invalid_request", 422, "the request does not have the expected form"
 
 
 class Overloaded(RequestError):
-    code, status, retry, advice = "overloaded", 503, True, "too many requests wait; send it again in a moment"
+    code, status, retry, advice = "overloaded", 503, True, "too many requests are waiting; try again in a moment"
 
 
-# The first that fits.
+# The first match counts.
 _STATUSES: tuple[tuple[type[PhantomError], int], ...] = (
     (InsufficientPrivilege, 403), (RetryableConflict, 409), (LockNotAvailable, 409), (StatementTimeout, 504),
     (StatementCancelled, 503),
@@ -84,7 +84,7 @@ _STATUSES: tuple[tuple[type[PhantomError], int], ...] = (
 
 
 def status_of(error: PhantomError) -> int:
-    """Of values that cannot be stored or computed 422, of a text that cannot be run 400."""
+    """422 for values that cannot be stored or computed, 400 for a statement that cannot be run."""
     if isinstance(error, RequestError):
         return error.status
     for kind, status in _STATUSES:
@@ -96,12 +96,12 @@ def status_of(error: PhantomError) -> int:
 
 
 def code_of(error: PhantomError) -> str:
-    """Our stable code; a document's error has MongoDB's number where others have it."""
+    """Our stable code. A document error keeps it in `phantom_code`, because its `code` is MongoDB's number."""
     return str(getattr(error, "phantom_code", error.code))
 
 
 def described(error: PhantomError) -> dict[str, Any]:
-    """What stands under "error"."""
+    """The value of "error" in an answer."""
     details = getattr(error, "details", None)                # PyMongo's errors repeat them in their text
     message = details.get("errmsg") if isinstance(details, dict) else None
     description: dict[str, Any] = {"code": code_of(error), "message": message or str(error)}
@@ -118,7 +118,7 @@ def described(error: PhantomError) -> dict[str, Any]:
 
 
 def encodable(text: str) -> str:
-    """As UTF-8 can have it: an error may quote half a character that came as JSON."""
+    """Replaces lone surrogates, which an error may quote from JSON and UTF-8 cannot encode."""
     return text.encode(errors="replace").decode()
 
 

@@ -1,4 +1,4 @@
-"""POST /import: a file into a table, as `phantomdb import` does it; the console has it from here."""
+"""POST /import: loads a file into a table, like `phantomdb import`. The console uses it."""
 from __future__ import annotations
 
 import tempfile
@@ -16,8 +16,8 @@ MEDIA_TYPE = "application/octet-stream"
 
 
 class Upload(msgspec.Struct, forbid_unknown_fields=True):
-    """`table`: maybe with its schema. `file`: its name, whose end may tell what it is. `dry_run`: nothing is changed.
-    The others say how the file is written, where that is not to be found out (docs/files.md)."""
+    """`table`: optionally with its schema. `file`: the file's name, whose extension may give the format. `dry_run`:
+    change nothing. The others describe the file where that cannot be detected (docs/files.md)."""
 
     table: str
     file: str = ""
@@ -35,8 +35,8 @@ class Upload(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Imported(msgspec.Struct):
-    """`created`: the statement that made the table, or would. `notes`: what was guessed. `shown`: of a trial, the names
-    of the columns and the first rows."""
+    """`created`: the statement that created the table, or would. `notes`: what was guessed. `shown`: in a dry run, the
+    column names and the first rows."""
 
     rows: int
     created: str
@@ -45,7 +45,7 @@ class Imported(msgspec.Struct):
 
 
 async def post(call: Call[None]) -> Response:
-    """The body is the file. Another site's page may send text without asking, but not this media type."""
+    """The body is the file. Another site's page cannot send this media type without a CORS preflight."""
     if call.request.headers.get("content-type", "").partition(";")[0].strip().lower() != MEDIA_TYPE:
         raise WrongMediaType(f"send the file with Content-Type: {MEDIA_TYPE}")
     options = call.service.database.options
@@ -67,8 +67,8 @@ def _load(session: Session, upload: Upload, file: IO[bytes]) -> Imported:
     job = Import(f"/proc/self/fd/{file.fileno()}", form, Name.parse(upload.table), upload.mode,
                  file_name=upload.file or "file", is_trial=upload.dry_run, caller="request")
     done = Importer(session.frontend("sql"), job, Quiet).run()
-    shown: list[Any] = [list(row) for row in done.shown]
-    return Imported(done.rows, done.created, list(done.notes), shown)
+    preview: list[Any] = [list(row) for row in done.shown]
+    return Imported(done.rows, done.created, list(done.notes), preview)
 
 
 OPERATIONS = (Operation("POST", "/import", post, "Load a file into a table; the body is the file", query=Upload,

@@ -1,15 +1,15 @@
-"""/graphql: GraphQL over HTTP, as its specification has it.
+"""/graphql, following the GraphQL over HTTP specification.
 
     POST {"query", "variables"?, "operationName"?, "extensions"?}        GET ?query=...&variables=...    no mutations
 
     Accept                                    answer
-    application/json, */*, none               200 when the request could be read, whatever became of it
+    application/json, */*, none               200 when the request could be read, whatever its outcome
     application/graphql-response+json         200 when something was run, else 400
     text/event-stream                         events `next`, then `complete`: for subscriptions
 
     POST [request, request, ...]              application/json: a list of answers, each as if it had come alone
 
-The bytes are those that the GraphQL frontend has written. On the same path, WebSockets: graphql_socket.py.
+The GraphQL frontend writes the bytes of the answer. graphql_socket.py serves WebSockets on the same path.
 """
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from phantomdb.server.service import Service
 
 PATH = "/graphql"
-LIST_MAX = 100                           # requests that come as one
+LIST_MAX = 100                           # requests in one batch
 JSON, RESPONSE, EVENTS = "application/json", "application/graphql-response+json", "text/event-stream"
 _MEANT = {"*/*": JSON, "application/*": JSON, JSON: JSON, RESPONSE: RESPONSE, "text/*": EVENTS, EVENTS: EVENTS}
 
@@ -60,13 +60,13 @@ def routes(service: Service) -> Iterable[BaseRoute]:
         try:
             if media_type is None:
                 raise NotAcceptable
-            asked = await _read(request)
-            if isinstance(asked, list):
+            operation = await _read(request)
+            if isinstance(operation, list):
                 if media_type != JSON:
                     raise NotAcceptable
-                return Response(b"[" + b",".join([await in_list(request, one) for one in asked]) + b"]",
+                return Response(b"[" + b",".join([await in_list(request, one) for one in operation]) + b"]",
                                 media_type=JSON)
-            begun = await requests.begin(partial(service.run, request), asked, may_change=request.method == "POST")
+            begun = await requests.begin(partial(service.run, request), operation, may_change=request.method == "POST")
             if media_type == EVENTS:
                 request.scope["state"]["is_endless"] = True
                 results = requests.results(begun, service.callers, service.caller(request))
@@ -81,9 +81,9 @@ def routes(service: Service) -> Iterable[BaseRoute]:
             status = 405 if _is_mutation_by_get(begun) else 400 if media_type == RESPONSE else 200
         return Response(begun.json, status, {"Allow": "POST"} if status == 405 else None, media_type)
 
-    async def in_list(request: Request, asked: GraphqlRequest) -> bytes:
+    async def in_list(request: Request, operation: GraphqlRequest) -> bytes:
         try:
-            begun = await requests.begin(partial(service.run, request), asked)
+            begun = await requests.begin(partial(service.run, request), operation)
             if isinstance(begun, Subscription):
                 begun.close()
                 raise NotAcceptable
@@ -103,7 +103,7 @@ def _is_mutation_by_get(result: GraphqlResult) -> bool:
 
 
 def _failed(error: PhantomError, media_type: str | None) -> Response:
-    """An error of the request itself, or of the server, in the form that clients of GraphQL read."""
+    """The response to an error of the request or of the server, in the form that GraphQL clients expect."""
     answer = failures.answer(error)                          # for status and headers
     body = msgspec.json.encode({"errors": errors_of(error)})
     more = {name: answer.headers[name] for name in ("retry-after", "www-authenticate") if name in answer.headers}
@@ -111,7 +111,7 @@ def _failed(error: PhantomError, media_type: str | None) -> Response:
 
 
 async def _read(request: Request) -> GraphqlRequest | list[GraphqlRequest]:
-    """Malformed, WrongMediaType; errors of the body."""
+    """Raises Malformed, WrongMediaType, and the errors of reading the body."""
     try:
         if request.method != "POST":
             parameters: dict[str, Any] = {name: value for name, value in request.query_params.items() if value}
@@ -124,7 +124,7 @@ async def _read(request: Request) -> GraphqlRequest | list[GraphqlRequest]:
             raise WrongMediaType
         return _decoder.decode(await request.body())
     except (msgspec.DecodeError, msgspec.ValidationError, UnicodeDecodeError, RecursionError) as error:
-        raise Malformed(f"this is no request of GraphQL over HTTP: {error}") from None
+        raise Malformed(f"this is not a GraphQL over HTTP request: {error}") from None
 
 
 _decoder = msgspec.json.Decoder(
@@ -132,7 +132,7 @@ _decoder = msgspec.json.Decoder(
 
 
 def answer_type(accept: str) -> str | None:
-    """What an Accept header likes best, the first of equals; None: nothing that there is."""
+    """The media type that an Accept header prefers, the first among equals; None if it accepts none of ours."""
     if not accept.strip():
         return JSON
     best, media_type = 0.0, None
@@ -148,7 +148,7 @@ def answer_type(accept: str) -> str | None:
 
 
 async def _events(results: AsyncGenerator[GraphqlResult, None]) -> AsyncIterator[bytes]:
-    """Our JSON has no line breaks, so each is one line of data."""
+    """Our JSON has no line breaks, so each result is one line of data."""
     async with aclosing(results):
         async for result in results:
             yield b"event: next\ndata: " + result.json + b"\n\n"

@@ -1,10 +1,10 @@
-"""Requests of GraphQL as the server runs them, whatever protocol they come by.
+"""Runs GraphQL requests, whichever protocol they come by.
 
     query, mutation     a turn of the bounded pool, a session of its own         -> one result
     subscription        a session that stays; a few threads read for all         -> results, as long as it lasts
 
-A subscriber that does not take its results costs nothing meanwhile: the next one is made when it has taken the last,
-and has all that happened in between (core/tables/live.py).
+A subscriber that does not read costs nothing meanwhile: its next result is computed once it has taken the last one, and
+covers all that happened in between (core/tables/live.py).
 """
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ READERS = 4                              # threads that read for subscribers
 
 
 class GraphqlRequest(msgspec.Struct, rename="camel"):
-    """A request as all protocols have it."""
+    """A request, in the form that all protocols share."""
 
     query: str | None = None
     operation_name: str | None = None
@@ -61,7 +61,7 @@ def was_refused(result: GraphqlResult) -> bool:
 
 
 class GraphqlRequests:
-    """Of one application."""
+    """Runs the GraphQL requests of one application."""
 
     def __init__(self, options: ServerOptions) -> None:
         self._options = options
@@ -76,11 +76,11 @@ class GraphqlRequests:
             page_rows=options.graphql_page_rows, written_rows=options.graphql_written_rows,
             timeout_s=options.request_timeout_s, introspection=options.graphql_introspection)
 
-    async def begin(self, run: Callable[[Callable[[Session], Any]], Awaitable[Any]], asked: GraphqlRequest, *,
+    async def begin(self, run: Callable[[Callable[[Session], Any]], Awaitable[Any]], request: GraphqlRequest, *,
                     may_change: bool = True) -> GraphqlResult | GraphqlSubscription:
-        """What becomes of a request. `run`: Service.run or run_for, for whoever asks. NoQuery; errors of `run`. All
-        others are in the result."""
-        if asked.query is None and "persistedQuery" not in (asked.extensions or {}):
+        """Run a request, or begin its subscription. `run` is Service.run or run_for, bound to the caller. Raises
+        NoQuery and the errors of `run`; all other errors are in the result."""
+        if request.query is None and "persistedQuery" not in (request.extensions or {}):
             raise NoQuery
         subscriptions: list[Subscription[Any]] = []
         is_abandoned = False
@@ -88,8 +88,8 @@ class GraphqlRequests:
         def work(session: Session) -> Any:
             graphql = frontend("graphql").session(session)
             graphql.limits = self._limits
-            outcome = graphql.begin(asked.query, asked.variables, asked.operation_name, asked.extensions,
-                                  may_change=may_change)
+            outcome = graphql.begin(request.query, request.variables, request.operation_name, request.extensions,
+                                    may_change=may_change)
             if isinstance(outcome, Subscription):
                 subscriptions.append(outcome)
                 if is_abandoned:
@@ -107,8 +107,8 @@ class GraphqlRequests:
 
     async def results(self, begun: GraphqlResult | GraphqlSubscription, callers: Callers, caller: Caller
                       ) -> AsyncGenerator[GraphqlResult, None]:
-        """The one result, or those of a subscription as they come, which is closed at the end. It ends with the
-        caller's key, too."""
+        """Yields the single result, or a subscription's results as they come, and closes the subscription at the end.
+        Removing the caller's key also ends it."""
         if not isinstance(begun, Subscription):
             yield begun
             return

@@ -3,9 +3,9 @@
     client   connection_init {Authorization?}       subscribe 1 {query}                complete 1
     server                      connection_ack                    next 1  next 1 ...               (no more of 1)
 
-Each operation is a task. It sends one result, waits until the socket has taken it, and makes the next: a slow client
-has at most one result of each operation waiting for it. A client that is gone without a word is found by uvicorn's
-pings. What breaks the protocol closes the connection with the code that it names, and so does the removal of the key.
+Each operation is a task. It sends one result, waits until the socket has taken it, and computes the next, so at most
+one result per operation waits for a slow client. uvicorn's pings detect a client that has vanished. A protocol
+violation, or the removal of the key, closes the connection with the code that the protocol specifies.
 """
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ _decoder = msgspec.json.Decoder(Init | Ping | Pong | Subscribe | Complete)
 
 
 class _Broken(Exception):
-    """The client does not keep to the protocol."""
+    """The client has violated the protocol."""
 
     def __init__(self, code: int, reason: str) -> None:
         super().__init__(reason)
@@ -76,7 +76,7 @@ class Connection:
         self._operations: dict[str, asyncio.Task[None]] = {}
 
     async def serve(self) -> None:
-        """To its end."""
+        """Serve the connection until it ends."""
         socket, forget = self._socket, _nothing
         is_known = PROTOCOL in socket.scope["subprotocols"]
         await socket.accept(PROTOCOL if is_known else None)
@@ -133,22 +133,22 @@ class Connection:
             case Complete(id=id_):
                 if (task := self._operations.pop(id_, None)) is not None:
                     task.cancel()
-            case Subscribe(id=id_, payload=asked):
+            case Subscribe(id=id_, payload=request):
                 if id_ in self._operations:
                     raise _Broken(ID_IN_USE, f"Subscriber for {id_[:50]} already exists")
                 if len(self._operations) >= OPERATIONS_MAX:
                     raise _Broken(TOO_MANY, f"Too many operations: {OPERATIONS_MAX} at a time")
-                self._operations[id_] = asyncio.create_task(self._run(id_, asked))
+                self._operations[id_] = asyncio.create_task(self._run(id_, request))
 
-    async def _run(self, id_: str, asked: GraphqlRequest) -> None:
-        """One operation, to its end."""
+    async def _run(self, id_: str, request: GraphqlRequest) -> None:
+        """Run one operation until it ends."""
         assert self._caller is not None
         head = b'{"id":' + msgspec.json.encode(id_) + b',"type":'
         errors: list[Any] | None = None
         callers = self._service.callers
         try:
             callers.require(self._caller)
-            begun = await self._requests.begin(partial(self._service.run_for, self._caller, left=_never), asked)
+            begun = await self._requests.begin(partial(self._service.run_for, self._caller, left=_never), request)
             async with aclosing(self._requests.results(begun, callers, self._caller)) as results:
                 async for result in results:
                     if was_refused(result):
@@ -157,7 +157,7 @@ class Connection:
                         await self._send(head + b'"next","payload":' + result.json + b"}")
         except PhantomError as error:
             errors = errors_of(error)
-        except (WebSocketDisconnect, RuntimeError):          # it has closed meanwhile, which _receive() finds too
+        except (WebSocketDisconnect, RuntimeError):          # the socket has closed; _receive() notices that too
             return
         self._operations.pop(id_, None)                      # before the client hears of it: it may use the id again
         with suppress(WebSocketDisconnect, RuntimeError):

@@ -1,8 +1,8 @@
-"""What stands before every route: who asks, how much and how slowly; and a line of the log after it.
+"""Runs around every route: authenticates the caller, limits the size and time of the body, and logs the request.
 
 An ASGI middleware. It leaves in the scope's state
 
-    caller      Caller, or the error that whoever needs one gets; pages and /health need none
+    caller      Caller, or the error for a route that needs one; pages and /health need none
 """
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ log = logging.getLogger("phantomdb.server")
 
 
 class Guard:
-    """Around the application."""
+    """Wraps the application."""
 
     def __init__(self, app: ASGIApp, service: Service) -> None:
         self._app, self._service = app, service
@@ -62,14 +62,14 @@ class Guard:
                 "client": client and client[0], "caller": getattr(caller, "name", None)}})
 
     def _limits(self, scope: Scope, caller: Caller | PhantomError) -> tuple[int, float]:
-        """(bytes, seconds) that the body may have."""
+        """The most bytes and seconds that the body may take."""
         options = self._service.options
         return (options.file_bytes_max, options.file_timeout_s) if _is_file(scope, caller) else (
             options.body_bytes_max, options.body_timeout_s)
 
 
 def _is_file(scope: Scope, caller: Caller | PhantomError) -> bool:
-    """Whether the body may be a file for /import, below whatever path the server is."""
+    """Whether the body may be a file for /import, wherever the server is mounted."""
     is_import: bool = scope["method"] == "POST" and scope["path"].endswith("/import")
     return is_import and isinstance(caller, Caller) and caller.role >= Role.WRITER
 
@@ -84,7 +84,7 @@ def route_of(scope: Scope) -> str:
 
 
 class _Body:
-    """Reads a request's body, which must neither be too large nor too slow."""
+    """Reads a request's body within limits of size and time."""
 
     def __init__(self, receive: Receive, bytes_max: int, timeout_s: float) -> None:
         self._receive, self._bytes_max, self._timeout_s = receive, bytes_max, timeout_s
@@ -93,9 +93,9 @@ class _Body:
         self._deadline: float | None = None
 
     async def receive(self) -> Message:
-        """TooLarge, BodyTimeout."""
+        """Raises TooLarge or BodyTimeout."""
         if self._is_whole:
-            return await self._receive()                     # what comes now is the end of the connection
+            return await self._receive()                     # only the disconnect can follow
         if self._deadline is None:
             self._deadline = asyncio.get_running_loop().time() + self._timeout_s
         try:
@@ -106,5 +106,5 @@ class _Body:
         self._size += len(message.get("body", b""))
         self._is_whole = not message.get("more_body", False)
         if self._size > self._bytes_max:
-            raise failures.TooLarge(f"the body of a request may have {self._bytes_max:,} bytes")
+            raise failures.TooLarge(f"the body of a request may have at most {self._bytes_max:,} bytes")
         return message

@@ -1,4 +1,4 @@
-"""For whoever watches the server: is it alive, may it get requests."""
+"""Liveness and readiness probes."""
 from __future__ import annotations
 
 import asyncio
@@ -15,13 +15,13 @@ class Health(msgspec.Struct):
 
 
 async def health(_call: Call[None]) -> Response:
-    """The event loop turns."""
+    """The event loop is running."""
     return json_response(Health("alive"))
 
 
 async def ready(call: Call[None]) -> Response:
-    """The database is open, and the server means to stay; a node of a cluster has all that was committed before the
-    call. DatabaseClosed; NotLeader: it has not caught up, or no leader answers."""
+    """The database is open and the server is not shutting down; a cluster node also has all that was committed before
+    the call. Raises DatabaseClosed, or NotLeader if it has not caught up or no leader answers."""
     if call.service.is_closing or call.service.database.store.is_closed:
         raise DatabaseClosed
     await asyncio.to_thread(call.service.require, reads_anywhere=True)
@@ -30,4 +30,4 @@ async def ready(call: Call[None]) -> Response:
 
 OPERATIONS = (
     Operation("GET", "/health", health, "Whether the server is alive", answer=Health),
-    Operation("GET", "/ready", ready, "Whether it may get requests", answer=Health))
+    Operation("GET", "/ready", ready, "Whether the server is ready for requests", answer=Health))

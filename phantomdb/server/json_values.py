@@ -1,7 +1,7 @@
-"""Rows as JSON: numbers with all their digits, moments as ISO 8601, all else as SQL writes it, so that SQL can read it.
+"""Rows as JSON: numbers with all their digits, times as ISO 8601, and other values as text that SQL can read back.
 
-msgspec writes a whole answer in one go; only columns of kinds that it would write otherwise are looked at one by one. A
-client that keeps numbers as doubles, as JavaScript does, loses digits beyond 2**53; it may ask for `x::text`.
+msgspec writes a whole answer in one call; only the columns that it would write differently are converted value by
+value. A client that keeps numbers as doubles, as JavaScript does, loses digits beyond 2**53; it can select `x::text`.
 """
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def _converter(type_: Type) -> Callable[[Any], Any] | None:
 
 
 def converted(types: Sequence[Type], rows: Sequence[Row]) -> Sequence[Row]:
-    """Rows that `encode` writes as they should be."""
+    """The rows with their values converted for `encode`."""
     converters = [(index, convert) for index, type_ in enumerate(types) if (convert := _converter(type_)) is not None]
     if not converters or not rows:
         return rows
@@ -53,5 +53,5 @@ def converted(types: Sequence[Type], rows: Sequence[Row]) -> Sequence[Row]:
 
 
 def lines(names: Sequence[str], types: Sequence[Type], rows: Sequence[Row]) -> bytes:
-    """Each row as an object on a line; of two columns with one name the last counts."""
+    """Each row as an object on one line. If two columns have the same name, the last one wins."""
     return _encoder.encode_lines([dict(zip(names, row, strict=True)) for row in converted(types, rows)])

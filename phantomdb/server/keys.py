@@ -1,11 +1,11 @@
-"""Keys of those who may use a database over the network: keys.json in its folder.
+"""The API keys of a database: keys.json in its folder.
 
     phantom_4f1d09ab_nRk7...     id | secret of 256 random bits; shown once, when it is made
        [{"id": "4f1d09ab", "name": "shop", "role": "writer", "salt": ..., "hash": scrypt(secret), "created": ...}]
 
-It is a file of its own and not in the store, so that keys can be made and taken away while a server has the database
-open: it looks at the file's time with each request. Deriving a hash takes a twentieth of a second, so the server
-remembers which keys it has found right, by a digest.
+Keys are kept outside the store, so that they can be added and removed while a server has the database open: the server
+checks the file's mtime on each request. Deriving a hash takes a twentieth of a second, so the server caches verified
+keys by a digest.
 """
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ _ROLES: dict[Role, Literal["reader", "writer", "admin"]] = {
 
 
 class Key(msgspec.Struct, frozen=True):
-    """What is kept of a key."""
+    """What is stored of a key."""
 
     id: str
     name: str
@@ -49,7 +49,7 @@ class Key(msgspec.Struct, frozen=True):
 
 
 def read(file: Path) -> list[Key]:
-    """None, if there is no file. CorruptionError."""
+    """An empty list if there is no file. Raises CorruptionError."""
     try:
         return msgspec.json.decode(file.read_bytes(), type=list[Key])
     except FileNotFoundError:
@@ -59,9 +59,9 @@ def read(file: Path) -> list[Key]:
 
 
 def add(directory: Path, name: str, role: Role) -> str:
-    """Makes a key and gives it back; nobody can find it out afterwards. InvalidArgument: the name is taken."""
+    """Create a key and return it; it cannot be recovered later. Raises InvalidArgument if the name is taken."""
     if not _NAME.fullmatch(name):
-        raise InvalidArgument("a name has up to 63 letters, digits and . _ @ -")
+        raise InvalidArgument("a name may have up to 63 letters, digits and . _ @ -")
     number, secret, salt = secrets.token_hex(4), secrets.token_urlsafe(32), secrets.token_bytes(16)
     with _changing(directory) as keys:
         if any(key.name == name for key in keys):
@@ -71,7 +71,7 @@ def add(directory: Path, name: str, role: Role) -> str:
 
 
 def remove(directory: Path, name: str) -> None:
-    """InvalidArgument: there is none of this name."""
+    """Raises InvalidArgument if there is no key of this name."""
     with _changing(directory) as keys:
         left = [key for key in keys if key.name != name]
         if len(left) == len(keys):
@@ -80,14 +80,14 @@ def remove(directory: Path, name: str) -> None:
 
 
 def adopt(directory: Path, data: bytes, changed_ns: int) -> bool:
-    """Takes the file of another node of the cluster, if that was changed later than the one here. Whether it did."""
+    """Take over another node's key file if it is newer than the local one. Return whether it was."""
     def is_newer() -> bool:
         return not file.exists() or (changed_ns > file.stat().st_mtime_ns and data != file.read_bytes())
 
     file = directory / FILE_NAME
     if not changed_ns or not is_newer():
         return False
-    msgspec.json.decode(data, type=list[Key])                # never one that cannot be read
+    msgspec.json.decode(data, type=list[Key])                # refuse a file that cannot be read
     with _locked(directory) as folder:
         if is_newer():
             _write(folder, file, data, changed_ns)
@@ -96,7 +96,7 @@ def adopt(directory: Path, data: bytes, changed_ns: int) -> bool:
 
 @contextmanager
 def _changing(directory: Path) -> Iterator[list[Key]]:
-    """The keys, to be changed."""
+    """Yields the keys, and writes them back afterwards."""
     with _locked(directory) as folder:
         file = directory / FILE_NAME
         keys = read(file)
@@ -116,7 +116,7 @@ def _locked(directory: Path) -> Iterator[int]:
 
 
 def _write(folder: int, file: Path, data: bytes, changed_ns: int = 0) -> None:
-    """The file is replaced whole."""
+    """Replace the file atomically."""
     fresh = file.with_name(f"{FILE_NAME}.tmp")
     fresh.unlink(missing_ok=True)
     with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as target:
@@ -134,29 +134,29 @@ def _hash(secret: str, salt: bytes) -> bytes:
 
 
 class KeyRing:
-    """The keys of a database as a server uses them. Of the event loop, except for `check`."""
+    """A server's view of the keys. Only the event loop uses it, except for `check`."""
 
     def __init__(self, file: Path) -> None:
         self._file = file
         self._state: tuple[int, ...] | None = None           # of the file when it was read
-        self._told: tuple[int, ...] | None = None            # by have_changed()
+        self._reported: tuple[int, ...] | None = None        # the state at the last call of have_changed()
         self._keys: dict[str, Key] = {}
-        self._checked: dict[bytes, Key] = {}                 # right ones, by a digest of the whole key
+        self._checked: dict[bytes, Key] = {}                 # verified keys, by a digest of the whole key
 
     @property
     def is_empty(self) -> bool:
-        """Whether no key was ever made, or all were removed. CorruptionError."""
+        """Whether no key was ever added, or all were removed. Raises CorruptionError."""
         self._refresh()
         return not self._keys
 
     def have_changed(self) -> bool:
-        """Since the last call."""
+        """Whether the file has changed since the last call."""
         try:
             self._refresh()
-        except CorruptionError:                              # whoever needs a key hears of it
+        except CorruptionError:                              # reported when a key is next checked
             return True
-        told, self._told = self._told, self._state
-        return told != self._told
+        previous, self._reported = self._reported, self._state
+        return previous != self._reported
 
     def _refresh(self) -> None:
         try:
@@ -170,23 +170,23 @@ class KeyRing:
             self._state = state
 
     def has(self, key: Key) -> bool:
-        """Whether it was not removed. CorruptionError."""
+        """Whether the key still exists. Raises CorruptionError."""
         self._refresh()
         return self._keys.get(key.id) == key
 
     def remembered(self, text: str) -> Key | None:
-        """The key, if it has been found right before."""
+        """The key, if it has been verified before."""
         self._refresh()
         return self._checked.get(hashlib.sha256(text.encode()).digest())
 
     def candidate(self, text: str) -> Key | None:
-        """The one that `text` would have to be; to be checked."""
+        """The key with the id in `text`; its secret is not checked yet."""
         match = _KEY.fullmatch(text)
         return None if match is None else self._keys.get(match[1])
 
     @staticmethod
     def check(text: str, key: Key) -> bool:
-        """In any thread: whether `text` is that key. It takes long on purpose."""
+        """Whether `text` is that key. Slow on purpose; any thread may call it."""
         match = _KEY.fullmatch(text)
         return match is not None and hmac.compare_digest(_hash(match[2], key.salt), key.hash)
 

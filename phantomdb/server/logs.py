@@ -1,10 +1,10 @@
-"""The log: one JSON document a line, on standard error; on a terminal the same for people.
+"""The log: one JSON document per line on standard error, or plain text on a terminal.
 
     {"time": "2026-01-31T12:00:00.123Z", "level": "info", "event": "request", "route": "/sql", "status": 200, ...}
     13:00:00 POST /sql 200 0.4 ms
 
-`facts` are added by whoever logs. Neither statements nor parameters are among them, and of an error that nobody
-expected only its class and its places in our sources, since its text may quote data.
+The code that logs adds `facts`. They never include statements or parameters. Of an unexpected error only the class and
+the traceback are logged, since its message may quote data.
 """
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ from types import TracebackType
 
 import msgspec
 
-PLACES_MAX = 12                          # of a traceback, the innermost
+PLACES_MAX = 12                          # the innermost frames of a traceback
 WAITING_MAX = 10_000                     # lines that nobody has read yet; more are dropped, and counted
-END_TIMEOUT_S = 1.0                      # for them when the server ends
+END_TIMEOUT_S = 1.0                      # for writing the waiting lines at exit
 STDERR = 2
 
 
 class Lines(logging.Handler):
-    """Writes in a thread of its own: a full pipe, or a terminal that was stopped, holds up nobody else."""
+    """Writes in its own thread, so that a full pipe or a stopped terminal blocks no request."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -59,7 +59,7 @@ class Lines(logging.Handler):
 
     @staticmethod
     def _write(line: bytes) -> None:
-        """Past sys.stderr, whose lock would hold up the end of the process."""
+        """Bypasses sys.stderr, whose lock would block the exit of the process."""
         try:
             while line:
                 line = line[os.write(STDERR, line):]
@@ -78,7 +78,7 @@ class JsonLines(logging.Formatter):
     def format(self, record: logging.LogRecord) -> str:
         moment = datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds")
         line = {"time": moment.replace("+00:00", "Z"), "level": record.levelname.lower(),
-                "event": record.getMessage().partition("\n")[0],            # asyncio's go on with what objects hold
+                "event": record.getMessage().partition("\n")[0],            # asyncio's further lines may quote data
                 **getattr(record, "facts", {})}
         if record.exc_info and record.exc_info[0] is not None:
             line |= {"error": record.exc_info[0].__name__, "at": places(record.exc_info[2])}
@@ -86,7 +86,7 @@ class JsonLines(logging.Formatter):
 
 
 class PlainLines(JsonLines):
-    """The same for a terminal, by the clock of whoever looks at it."""
+    """The same for a terminal, in local time."""
 
     def format(self, record: logging.LogRecord) -> str:
         line = msgspec.json.decode(super().format(record))
@@ -108,7 +108,7 @@ def places(traceback: TracebackType | None) -> list[str]:
 
 
 def begin(level: str) -> None:
-    """Of the process: all of our logs, uvicorn's, and that of the event loop, which tells what nobody has caught."""
+    """Set up the process's logging: ours, uvicorn's, and asyncio's, which reports uncaught errors."""
     handler = Lines()
     is_terminal = os.isatty(STDERR)
     handler.setFormatter(PlainLines() if is_terminal else JsonLines())
@@ -117,4 +117,4 @@ def begin(level: str) -> None:
         logger.handlers, logger.propagate = [handler], False
         logger.setLevel(level.upper())
     if is_terminal and level == "info":
-        logging.getLogger("uvicorn").setLevel(logging.WARNING)           # its steps are nothing to act upon
+        logging.getLogger("uvicorn").setLevel(logging.WARNING)           # its progress messages are only noise

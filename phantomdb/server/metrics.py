@@ -1,6 +1,6 @@
 """GET /metrics: figures for Prometheus, of the requests and of the store.
 
-Requests are counted as they come; all else is asked for when somebody wants to know.
+Requests are counted as they come; all other figures are collected at each scrape.
 """
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ BOUNDS_S = (0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10
 
 
 class Metrics:
-    """Of one server."""
+    """The request metrics of one server."""
 
     def __init__(self) -> None:
         self.registry = CollectorRegistry()
@@ -36,7 +36,7 @@ class Metrics:
 
 
 class _Moment:
-    """Figures of now. `stats`: Database.stats()."""
+    """The current gauges. `stats` comes from Database.stats()."""
 
     def __init__(self, service: Service, stats: dict[str, object]) -> None:
         self._service, self._stats = service, stats
@@ -65,7 +65,7 @@ async def get(call: Call[None]) -> Response:
             now.register(ClusterFigures(member))
         return generate_latest(service.metrics.registry) + generate_latest(now)
 
-    service.caller(call.request)                             # whoever has a key may ask
+    service.caller(call.request)                             # any role may ask
     return Response(await service.run_here(figures), headers={"Content-Type": CONTENT_TYPE_LATEST})
 
 

@@ -15,7 +15,7 @@ _REFERENCE = "#/components/schemas/{name}"
 
 
 class ErrorFacts(msgspec.Struct, omit_defaults=True):
-    """`code` is stable. `position`: of a character in the statement, from 1."""
+    """`code` is stable. `position`: the character in the statement, counted from 1."""
 
     code: str
     message: str

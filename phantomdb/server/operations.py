@@ -1,4 +1,4 @@
-"""What the server does, as a table: each route with what it takes and gives, declared by types.
+"""The server's routes as a table: each operation declares its input and output by types.
 
     Operation("POST", "/sql", handler, summary, body=Statement, answer=Rows)
         |                                   |
@@ -27,7 +27,7 @@ B = TypeVar("B")
 
 @dataclass(frozen=True, slots=True)
 class Call(Generic[B]):
-    """One request for an operation. `body`, `path` and `query`: as the operation declares them."""
+    """One request for an operation. `body`, `path` and `query` have the types that the operation declares."""
 
     service: Service
     request: Request
@@ -38,9 +38,9 @@ class Call(Generic[B]):
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """`path_types`, `query`, `body`, `answer`: msgspec Structs; None: there is none. `read`: makes the body of bytes
-    where msgspec does not. `file_type`: the media type of a body that is a file, which the handler reads itself.
-    `answer_types`: media types it may have."""
+    """`path_types`, `query`, `body` and `answer` are msgspec Structs, or None. `read` decodes the body instead of
+    msgspec. `file_type` is the media type of a body that is a file, which the handler reads itself. `answer_types` are
+    the possible media types of the answer."""
 
     method: str
     path: str
@@ -57,7 +57,7 @@ class Operation:
 
 
 def routes(operations: Iterable[Operation]) -> list[Route]:
-    """One for each path; a slash more at its end is passed over, where it cannot belong to a value."""
+    """A route for each path. A trailing slash is ignored unless it could be part of a value."""
     by_path: dict[str, dict[str, Operation]] = {}
     for operation in operations:
         by_path.setdefault(operation.path, {})[operation.method] = operation
@@ -88,13 +88,13 @@ def _converted(parameters: dict[str, Any], type_: type | None, failure: type[Req
     try:
         return msgspec.convert(parameters, type_, strict=False)
     except msgspec.ValidationError as error:
-        raise failure(f"in the address: {error}") from None
+        raise failure(f"in the URL: {error}") from None
 
 
 async def read(request: Request, decode: Callable[[bytes], B]) -> B:
-    """The body; none is {}. WrongMediaType, RequestError, Invalid."""
+    """Decode the body; an empty one counts as {}. Raises WrongMediaType, RequestError or Invalid."""
     text = await request.body()
-    # A page of another site may send any text without asking, but JSON only if the server has said that it may.
+    # Another site's page can send plain text without a CORS preflight, but not JSON.
     if text and request.headers.get("content-type", "").partition(";")[0].strip().lower() != JSON:
         raise WrongMediaType
     try:
@@ -108,7 +108,7 @@ async def read(request: Request, decode: Callable[[bytes], B]) -> B:
 
 
 def _fields(decode: Callable[[bytes], object]) -> str:
-    """What a body may have, for who has given something else."""
+    """A hint that lists the allowed fields, for a body with an unknown one."""
     names = getattr(getattr(getattr(decode, "__self__", None), "type", None), "__struct_fields__", ())
     return f"; it may have {', '.join(names)}" if names else ""
 

@@ -1,9 +1,9 @@
-"""Results that are read page by page: an answer has the address of the next, and a Flow (service.py) makes it.
+"""Results that are read page by page: each answer has the URL of the next page, which a Flow (service.py) computes.
 
     POST /sql --> {"rows", "next": "/pages/TOKEN/2"}        GET /pages/TOKEN/2 --> {"rows", "next": "/pages/TOKEN/3"}
 
-So memory has one page, however large the result. While there is more, its statement stays open; all pages are of one
-snapshot. The last page given can be had again, should it get lost on the way.
+Memory holds one page, however large the result. The statement stays open while there are more pages, so all come from
+one snapshot. The latest page can be fetched again in case it was lost.
 """
 from __future__ import annotations
 
@@ -25,12 +25,13 @@ if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
     from phantomdb.server.callers import Caller
 
-FIRST_BATCH = 8                          # items made JSON at a time; then as many as their size allows
+FIRST_BATCH = 8                          # items encoded at first; later as many as their size allows
 BATCH = 1000
 
 
 class Pages:
-    """Of one result. `work(session, pages, give)` gives each page but the last, which it returns."""
+    """The pages of one result. `work(session, pages, give)` passes each page to `give`, except the last, which it
+    returns."""
 
     def __init__(self, call: Call[Any], limit: int | None,
                  work: Callable[[Session, Pages, Callable[[bytes], None]], bytes]) -> None:
@@ -48,11 +49,11 @@ class Pages:
         return Response(await self._page(request, number), media_type=JSON)
 
     async def _page(self, request: Request, number: int) -> bytes:
-        """NotFound: it is neither the next nor the last one given."""
+        """Raises NotFound unless it is the next page or the latest one."""
         if number == self._number and self._text:
             return self._text
         if number != self._number + 1 or self._flow.is_ended:
-            raise NotFound("this page has been read; pages come one after the other")
+            raise NotFound("this page has been read; pages must be read in order")
         if self._timer is not None:
             self._timer.cancel()
         self._number, self._text = number, b""
@@ -67,7 +68,7 @@ class Pages:
         return self._text
 
     def close(self) -> None:
-        """No more pages."""
+        """Release the result; no more pages can be read."""
         self._service.cursors.pop(self._token, None)
         if self._timer is not None:
             self._timer.cancel()
@@ -80,19 +81,19 @@ class Pages:
 
     @property
     def is_alone(self) -> bool:
-        """Not in a transaction that the client holds. In one there are no pages but the first: other requests of it
-        could not run meanwhile."""
+        """Whether the request is outside a client's transaction. Inside one there is only a first page, because an open
+        statement would block the transaction's other requests."""
         return self._flow.lease is None
 
     def after(self, number: int, has_more: bool) -> dict[str, Any]:
-        """What a page says of the one behind it."""
+        """The fields of a page that refer to the next one."""
         return {"next": f"{self._address}/{number + 1}" if has_more and self.is_alone else None,
                 "truncated": has_more and not self.is_alone}
 
     def fill(self, fetch: Callable[[int], list[Any]], ahead: list[Any], encode: Callable[[list[Any]], bytes]
              ) -> tuple[msgspec.Raw, int, list[Any]]:
-        """(a JSON array, how many items it has, the item after them). `fetch` gives so many items, or fewer at the end;
-        `ahead`: the one before them, or none; `encode` makes an array of some."""
+        """(a JSON array, its length, the item after it). `fetch` returns that many items, or fewer at the end. `ahead`
+        holds the item that was already fetched, if any. `encode` turns items into an array."""
         texts, count, size, batch = [], 0, 0, FIRST_BATCH
         while ahead and count < self._limit and size < self._bytes_max:
             items = ahead + fetch(min(batch, self._limit - count) - 1)

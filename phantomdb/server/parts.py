@@ -1,8 +1,8 @@
 """The application: every part of the server in one place.
 
-A part is a module with OPERATIONS (operations.py), or one of PARTS: with a function `routes(service)` that gives
-Starlette's routes, for what is no plain request and answer, as WebSockets and files. Whatever a part does with data,
-it does through `service.run`, which knows who may.
+A part is either a module with OPERATIONS (operations.py), or one of PARTS, whose `routes(service)` returns Starlette
+routes for anything but a plain request and answer, such as WebSockets and files. Every part reaches the data through
+`service.run`, which checks the caller.
 """
 from __future__ import annotations
 
@@ -43,8 +43,8 @@ class Part(Protocol):
     def routes(self, service: Service) -> Iterable[BaseRoute]: ...
 
 
-PREFLIGHT_S = 600                    # for which a browser remembers what a page of another origin may do
-CLIENT_LEFT = 499                    # as nginx has it
+PREFLIGHT_S = 600                    # how long a browser caches a CORS preflight
+CLIENT_LEFT = 499                    # nginx's status for this
 PARTS: tuple[Part, ...] = (console, graphql)     # in the order in which their routes are tried
 OPERATIONS = (*health.OPERATIONS, *sql.OPERATIONS, *pages.OPERATIONS, *catalog.OPERATIONS, *documents.OPERATIONS,
               *files.OPERATIONS, *transactions.OPERATIONS, *metrics.OPERATIONS, *backup.OPERATIONS,
@@ -54,9 +54,9 @@ OPERATIONS = (*health.OPERATIONS, *sql.OPERATIONS, *pages.OPERATIONS, *catalog.O
 def application(database: Database, options: ServerOptions | None = None,
                 listeners: Mapping[str, socket.socket] | None = None, tls: ssl.SSLContext | None = None,
                 home: Home | None = None) -> Starlette:
-    """An ASGI application over an open database, which stays whoever's it is: close it after the server has ended.
-    `listeners`: sockets for the protocols of frontends, by name (wires.py); FeatureNotSupported: one has none. `home`:
-    of a server that may be one of several."""
+    """An ASGI application over an open database. The caller still owns the database, and closes it after the server has
+    ended. `listeners` has sockets for the frontends' protocols, by name (wires.py); a frontend without a protocol
+    raises FeatureNotSupported. `home` is given if the server may join a cluster."""
     argument: object = database
     if isinstance(argument, str | os.PathLike):
         raise TypeError(f"application() takes an open database: phantomdb.open({os.fspath(argument)!r})")
@@ -82,7 +82,7 @@ def application(database: Database, options: ServerOptions | None = None,
 
 
 def _cross_origin(options: ServerOptions) -> list[Middleware]:
-    """Answers browsers that ask whether a page of another origin may send something."""
+    """The middleware that answers CORS preflights, if other origins are allowed."""
     if not options.allow_origin:
         return []
     from starlette.middleware.cors import CORSMiddleware
@@ -96,10 +96,10 @@ async def _refused(_request: Request, error: Exception) -> Response:
 
 
 async def _not_routed(_request: Request, error: Exception) -> Response:
-    """Starlette's own: no such address, or not with this method."""
+    """Starlette's own errors: no such path, or not with this method."""
     assert isinstance(error, HTTPException)
-    known = {404: failures.NotFound, 405: failures.NotAllowed}.get(error.status_code, failures.RequestError)
-    return failures.answer(known(), error.headers)
+    failure = {404: failures.NotFound, 405: failures.NotAllowed}.get(error.status_code, failures.RequestError)
+    return failures.answer(failure(), error.headers)
 
 
 async def _left(_request: Request, _error: Exception) -> Response:
@@ -108,5 +108,5 @@ async def _left(_request: Request, _error: Exception) -> Response:
 
 
 async def _broken(_request: Request, _error: Exception) -> Response:
-    """A defect of ours. Its text may quote data; the place is in the log, where it goes from here."""
-    return failures.answer(PhantomError("internal error; the server's log has the place"))
+    """A bug of ours. Its message may quote data, so the answer omits it; the traceback goes to the log."""
+    return failures.answer(PhantomError("internal error; the server's log has the traceback"))

@@ -29,8 +29,8 @@ from phantomdb.server.options import ServerOptions
 from phantomdb.server.parts import application
 from phantomdb.server.wires import wire_frontend
 
-# A full collection of garbage stops everything for 0.1 s when there are a thousand clients, and finds next to nothing:
-# by Python's own thresholds 7 while they connect, by these 1 (docs/benchmarks.md, Subscriptions).
+# With a thousand clients a full garbage collection stops everything for 0.1 s and finds next to nothing. Python's own
+# thresholds cause 7 of them while the clients connect, these cause 1 (docs/benchmarks.md, Subscriptions).
 GARBAGE_THRESHOLDS = 10_000, 5, 5
 
 
@@ -40,29 +40,29 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
           protocols: Mapping[str, int | None] | None = None, node_port: int | None = None,
           peer_port: int | None = None, join: str | None = None,
           started: Callable[[str], None] | None = None) -> None:
-    """Opens the database in `directory` and serves it until a signal comes. `port` 0: any that is free. With a
-    `certificate` and its key, PEM files, it speaks TLS. `protocols`: of frontends to offer, too, by name, with
-    their ports (None: the usual one). `node_port`: where phantomdb.connect() finds it. `peer_port`: where the nodes of
-    its cluster do (None: the one after it). `join`: node ports of a cluster to belong to. `started` gets the URLs.
-    InvalidArgument, FeatureNotSupported, OSError; errors of open()."""
+    """Opens the database in `directory` and serves it until a signal comes. `port` 0 picks a free one. With a
+    `certificate` and its key, both PEM files, it speaks TLS. `protocols` names the frontends whose protocols are
+    offered too, with their ports (None: the default). `node_port` is for phantomdb.connect(), `peer_port` for the other
+    nodes of a cluster (None: the one after `node_port`). `join` lists node ports of a cluster to join. `started` is
+    called with each URL. Raises InvalidArgument, FeatureNotSupported, OSError and the errors of open()."""
     keys_file = Path(options.keys_folder or directory, keys.FILE_NAME)
-    if join is None:                                         # else it gets those of the others
+    if join is None:                                         # a joining node gets the cluster's keys
         require_keys(host, keys_file)
     tls = tls_context(certificate, certificate_key)
     gc.set_threshold(*GARBAGE_THRESHOLDS)
     deadline = Deadline(options.shutdown_timeout_s + GRACE_S)
 
     def end(*_: object) -> None:
-        """Before uvicorn takes signals, and when it hands this one on after all is answered."""
+        """Runs before uvicorn installs its handlers, and when it re-raises the signal after its shutdown."""
         deadline.begin()
         sys.exit()
 
     signal.signal(signal.SIGTERM, end)
-    if signal.getsignal(signal.SIGHUP) is signal.SIG_DFL:    # the terminal was closed, and nohup does not hold it
+    if signal.getsignal(signal.SIGHUP) is signal.SIG_DFL:    # a closed terminal ends it, unless under nohup
         signal.signal(signal.SIGHUP, lambda *_: os.kill(os.getpid(), signal.SIGTERM))
     take_all_files()
     with ExitStack() as stack:
-        stack.callback(deadline.cancel)                      # the last of all
+        stack.callback(deadline.cancel)                      # runs last
         if tls is not None and certificate is not None:
             stack.enter_context(renewing(tls, certificate, certificate_key))
         listener = stack.enter_context(listen(host, port))
@@ -70,15 +70,15 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
                   for name, chosen in (protocols or {}).items()}
         node_listener = None if node_port is None else stack.enter_context(listen(host, node_port))
         logs.begin(log_level)
-        shown = f"[{host}]" if ":" in host else host
-        urls = {name: f"{name}{'' if tls is None else 's'}://{shown}:{one.getsockname()[1]}"
+        url_host = f"[{host}]" if ":" in host else host
+        urls = {name: f"{name}{'' if tls is None else 's'}://{url_host}:{one.getsockname()[1]}"
                 for name, one in {"http": listener, **others}.items()}
         addresses, number = Addresses("", "", urls["http"]), 0
         if node_listener is not None:
             number = node_listener.getsockname()[1]
             if peer_port is None:
                 peer_port = number + 1 if node_port else stack.enter_context(reserve(host)).getsockname()[1]
-            addresses = Addresses(f"{shown}:{peer_port}", f"{shown}:{number}", urls["http"])
+            addresses = Addresses(f"{url_host}:{peer_port}", f"{url_host}:{number}", urls["http"])
         home = stack.enter_context(Home(directory, database_options or Options(), addresses, keys_file.parent, join,
                                         certificate))
         require_keys(host, keys_file)
@@ -86,33 +86,33 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
         if node_listener is not None:
             from phantomdb.server.node import gate
             secret = gate.secret_of(keys_file.with_name(gate.SECRET_FILE))
-            urls["phantomdb"] = (f"phantomdb://{shown}:{number}" if is_loopback(host) else
-                                 f"phantomdb://KEY@{shown}:{number}?server={gate.public_of(secret)}")
+            urls["phantomdb"] = (f"phantomdb://{url_host}:{number}" if is_loopback(host) else
+                                 f"phantomdb://KEY@{url_host}:{number}?server={gate.public_of(secret)}")
         if started is not None:
             for url in urls.values():
                 started(url)
         moves = -1
-        while moves != home.moves:                           # it was closed to be opened anew, and is served again
+        while moves != home.moves:                           # serve again after the database was reopened
             moves = home.moves
             with home.serving() as database, ExitStack() as life:
                 from phantomdb.server.node.loop import NodeServer
                 from phantomdb.server.node.shared import listening, to_be_found
-                found_at = os.path.join(directory, SOCKET_NAME)
+                socket_path = os.path.join(directory, SOCKET_NAME)
                 listeners = [] if node_listener is None else [node_listener]
                 with suppress(StorageError):                 # there are file systems without sockets
-                    listeners.append(life.enter_context(listening(found_at)))
+                    listeners.append(life.enter_context(listening(socket_path)))
                 if listeners:
                     node = NodeServer(database, listeners, keys.KeyRing(keys_file), secret, home, tls)
                     node.start()
                     life.callback(node.close)
                 if listeners and listeners[-1] is not node_listener:
-                    life.enter_context(to_be_found(found_at))
-                # Whoever serves them closes them in the end.
+                    life.enter_context(to_be_found(socket_path))
+                # Duplicates, because the application closes its sockets at the end.
                 copies = {name: life.enter_context(one.dup()) for name, one in others.items()}
                 app = application(database, options, copies, tls, home)
                 config = uvicorn.Config(
                     app, log_config=None, access_log=False, server_header=False, ws_max_size=options.body_bytes_max,
-                    ws_per_message_deflate=False,            # it takes more memory than all else of a connection
+                    ws_per_message_deflate=False,            # it would take most of a connection's memory
                     http=Connection, limit_concurrency=options.connections_max,
                     timeout_graceful_shutdown=options.shutdown_timeout_s)
                 config.load()
@@ -128,7 +128,7 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
 
 
 def require_keys(host: str, file: Path) -> None:
-    """InvalidArgument: others could use the database without one."""
+    """Raises InvalidArgument if other machines could use the database without a key."""
     if not is_loopback(host) and not keys.read(file):
-        raise InvalidArgument(f"{host} is not this machine alone, and there are no keys; make one first: "
+        raise InvalidArgument(f"{host} can be reached from other machines, and there are no keys; add one first: "
                               f"phantomdb keys add {file.parent} NAME --role reader|writer|admin")

@@ -6,8 +6,8 @@
                                                     ^
     event loop    time is over, or the client has left: the statement is cancelled
 
-`work` takes a core session, made for this request alone, or that of the transaction which the request names. All
-languages are had of it: `session.frontend("sql")`. What gives more than one thing, one after the other, is a Flow.
+`work` takes a core session: a new one for this request, or that of the transaction which the request names. Every
+language is reached through it: `session.frontend("sql")`. Work that produces a series of items is a Flow.
 """
 from __future__ import annotations
 
@@ -43,51 +43,51 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 Work = Callable[["Session"], T]
 Left = Callable[[], Coroutine[Any, Any, None]]       # returns when the client is gone
-PATIENCE_S = 0.05                        # after which it is worth to look whether the client is still there
+PATIENCE_S = 0.05                        # after this, start watching whether the client is still there
 GRACE_S = 1.0                            # for a cancelled statement to stop; some calls cannot be interrupted
-LOOK_S = 1.0                             # between looks whether anybody is left who could ask for more
-# Of a request that this node of a cluster may answer though it does not lead; None: of others.
+LOOK_S = 1.0                             # between checks whether the event loop has ended
+# Set for a request that a follower may answer; otherwise None.
 MAX_STALENESS_S: ContextVar[float | None] = ContextVar("max_staleness_s", default=None)
 
 
 class Service:
-    """Of one application: `request.app.state.service`. All but what `work` does is of the event loop."""
+    """The state of one application: `request.app.state.service`. Everything but `work` runs in the event loop."""
 
     def __init__(self, database: Database, options: ServerOptions, home: Home | None = None) -> None:
         self.database, self.options = database, options
         self.callers = Callers(KeyRing(Path(options.keys_folder or database.path, FILE_NAME)), options.allow_origin)
         self.leases = Leases(options, self.callers, self._roll_back)
         self.pool = ThreadPoolExecutor(options.threads + options.results_max, "phantomdb-request")
-        self._free = asyncio.Semaphore(options.threads)      # threads that may work; others wait for their clients
+        self._free = asyncio.Semaphore(options.threads)      # turns; a thread that waits for its client holds none
         self.running = self.waiting = 0
         self.flows: set[Flow[Any]] = set()
-        self.cursors: dict[str, Any] = {}                    # results read page by page, by token (sql.py)
+        self.cursors: dict[str, Any] = {}                    # results read page by page, by token (pages.py)
         self.metrics = Metrics()
         self.is_closing = False
-        self.home = home                                     # of a server that may be one of several
+        self.home = home                                     # set if the server may join a cluster
 
     def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0) -> None:
-        """In a thread of its own. NotLeader: another node is to be asked."""
+        """Blocks, so call it in a thread. Raises NotLeader if another node has to answer."""
         if self.home is not None:
             self.home.require(reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s)
 
     def caller(self, connection: HTTPConnection) -> Caller:
-        """Who asks. Unauthorized, Forbidden; CorruptionError: the keys cannot be read."""
+        """The request's caller. Raises Unauthorized, Forbidden, or CorruptionError if the keys cannot be read."""
         caller: Caller | PhantomError = connection.state.caller
         if isinstance(caller, PhantomError):
             raise caller
         return caller
 
     async def run(self, request: Request, work: Work[T], limit_s: float | None = None) -> T:
-        """work(session) in a thread, for whoever sends the request, whose body has been read. Its errors; Unauthorized,
-        Forbidden, Overloaded; StatementTimeout; StatementCancelled: the client has left. `limit_s`: where it is not
-        that of all requests."""
+        """Run work(session) in a thread, for the caller of a request whose body has been read. `limit_s` overrides the
+        request timeout. Raises the errors of `work`, Unauthorized, Forbidden, Overloaded, StatementTimeout, and
+        StatementCancelled if the client has left."""
         caller = self.caller(request)
         return await self.run_for(caller, work, partial(left, request), self.leases.named(request, caller), limit_s)
 
     async def run_for(self, caller: Caller, work: Work[T], left: Left, lease: Lease | None = None,
                       limit_s: float | None = None) -> T:
-        """run() for a caller that is known, in the transaction of `lease` or in none."""
+        """run() for a given caller, in the transaction of `lease` if there is one."""
         limit_s = self.options.request_timeout_s if limit_s is None else limit_s
         cancellation = Cancellation(limit_s)
         request_session = RequestSession(self, caller, lease, cancellation)
@@ -108,8 +108,8 @@ class Service:
         return await self.patiently(future, cancellation, left, limit_s)
 
     async def run_here(self, work: Callable[[], T]) -> T:
-        """work() in a thread, without a session, which a node of a cluster that does not lead cannot give. Overloaded;
-        its errors."""
+        """Run work() in a thread without a session, so that a follower can run it too. Raises Overloaded and the errors
+        of `work`."""
         await self.enter()
         try:
             return await asyncio.to_thread(work)
@@ -119,7 +119,7 @@ class Service:
     # ---------------------------------------------------------------- threads that may work
 
     async def enter(self) -> None:
-        """Waits for its turn; free() ends it. Overloaded."""
+        """Wait for a turn, which free() ends. Raises Overloaded."""
         if self._free.locked():
             if self.waiting >= self.options.queue:
                 raise Overloaded
@@ -141,11 +141,11 @@ class Service:
 
     async def patiently(self, future: asyncio.Future[T], cancellation: Cancellation, left: Left,
                         limit_s: float | None = None) -> T:
-        """What a thread makes; it is cancelled when its time is over or the client leaves."""
+        """Wait for a thread's result. Its statement is cancelled when the time is over or the client leaves."""
         leaving: asyncio.Task[None] | None = None
         limit_s = self.options.request_timeout_s if limit_s is None else limit_s
         is_late = False
-        future.add_done_callback(_forget)                    # it may end when nobody waits any more
+        future.add_done_callback(_forget)                    # it may fail after the wait has ended
         try:
             await asyncio.wait((future,), timeout=min(PATIENCE_S, limit_s))
             if not future.done():
@@ -169,8 +169,8 @@ class Service:
             raise
 
     def admit(self, flow: Flow[Any]) -> None:
-        """Each has a thread to its end. When there is none left, the result that was paged least lately makes room.
-        Overloaded."""
+        """Register a flow, which keeps a thread until it ends. If none is left, the least recently read result is
+        closed. Raises Overloaded."""
         if len(self.flows) >= self.options.results_max:
             if not self.cursors:
                 self.free()
@@ -181,7 +181,7 @@ class Service:
     # ---------------------------------------------------------------- the end
 
     def _roll_back(self, session: Session) -> None:
-        """Of a lease that has expired."""
+        """Close the session of an expired lease."""
         if not self.is_closing:
             self.pool.submit(session.close)
 
@@ -198,12 +198,12 @@ class Service:
 
 
 class RequestSession:
-    """Where a request works: a session of its own, or that of a lease, which is the request's until it has ended."""
+    """The session of a request: a new one, or that of a lease, which the request holds until it ends."""
 
     def __init__(self, service: Service, caller: Caller, lease: Lease | None, cancellation: Cancellation) -> None:
         self._service, self._caller, self._lease = service, caller, lease
         self._cancellation = cancellation
-        self._max_staleness_s = MAX_STALENESS_S.get()        # of the request in whose task this is made
+        self._max_staleness_s = MAX_STALENESS_S.get()        # read here, in the request's task
         if lease is not None:
             service.leases.take(lease)
 
@@ -217,7 +217,7 @@ class RequestSession:
         session = self._service.database.session(user=caller.name, role=caller.role) if lease is None else lease.session
         session.within = self._cancellation
         try:
-            # for what reads without a statement, as a cursor over documents does
+            # for reads outside a statement, such as a document cursor's
             with context.use(context.StatementContext(cancellation=self._cancellation)):
                 yield session
         finally:
@@ -235,14 +235,14 @@ class RequestSession:
 
 
 class Flow(Generic[T]):
-    """Things that a thread makes one after the other, each when it is asked for: pages of a result, pieces of a stream.
+    """Items that a thread produces one by one, on demand: pages of a result, pieces of a stream.
 
-    Between two of them the thread waits, keeps its statement open, and takes no turn of those that work.
+    Between two items the thread waits and keeps its statement open, but holds no turn.
     """
 
     def __init__(self, service: Service, request: Request, work: Callable[[Session, Callable[[T], None]], T]) -> None:
-        """`work(session, give)` calls give(thing) for each but the last, which it returns. Unauthorized, Forbidden,
-        Overloaded."""
+        """`work(session, give)` passes each item to `give`, except the last, which it returns. Raises Unauthorized,
+        Forbidden or Overloaded."""
         caller = service.caller(request)
         self._service, self._work = service, work
         self._loop = asyncio.get_running_loop()
@@ -250,13 +250,14 @@ class Flow(Generic[T]):
         self.lease = service.leases.named(request, caller)
         self._request_session = RequestSession(service, caller, self.lease, self._cancellation)
         self._asked = threading.Semaphore(0)
-        self._awaited: asyncio.Future[T] | None = None       # what is waited for now
+        self._awaited: asyncio.Future[T] | None = None       # the item that is being waited for
         self._is_begun = self.is_ended = False
-        self._unheard: BaseException | None = None           # what ended it while nothing was waited for
+        self._unheard: BaseException | None = None           # an error that came while no one was waiting
         self._forget = service.callers.watch(caller, self.close)
 
     async def next(self, left: Left) -> T:
-        """The next one; afterwards `is_ended` says whether it was the last. Errors of `work`; those of Service.run."""
+        """The next item; afterwards `is_ended` says whether it was the last. Raises the errors of `work` and of
+        Service.run."""
         try:
             await self._service.enter()
             if not self._is_begun:
@@ -274,12 +275,12 @@ class Flow(Generic[T]):
         return await self._service.patiently(future, self._cancellation, left)
 
     def check(self) -> None:
-        """Raises what ended it between two things."""
+        """Raise the error that ended the flow between two items, if any."""
         if self._unheard is not None:
             raise self._unheard
 
     def close(self) -> None:
-        """Ends it; nothing more is wanted."""
+        """End the flow early."""
         if not self._is_begun:
             self._is_begun = True
             self._end()
@@ -294,17 +295,17 @@ class Flow(Generic[T]):
         try:
             with self._request_session.session() as session:
                 last = self._work(session, self._give)
-        except BaseException as error:       # noqa: BLE001 - it is raised where the next thing is waited for
+        except BaseException as error:       # noqa: BLE001 - next() raises it
             if self._loop.is_closed():
                 return
             self._loop.call_soon_threadsafe(self._end, None, error)
         else:
             self._loop.call_soon_threadsafe(self._end, last)
 
-    def _give(self, thing: T) -> None:
-        self._loop.call_soon_threadsafe(self._deliver, thing, None)
+    def _give(self, item: T) -> None:
+        self._loop.call_soon_threadsafe(self._deliver, item, None)
         while not self._asked.acquire(timeout=LOOK_S):
-            # Of an application that does not run our lifespan; below WSGI the loop never ends.
+            # A host application may not run our lifespan, and under WSGI the loop never ends.
             if self._loop.is_closed() or getattr(concurrent.futures.thread, "_shutdown", False):
                 self._cancellation.cancel()
                 break
@@ -312,14 +313,14 @@ class Flow(Generic[T]):
 
     # ---- in the event loop
 
-    def _deliver(self, thing: Any, error: BaseException | None) -> None:
+    def _deliver(self, item: Any, error: BaseException | None) -> None:
         future, self._awaited = self._awaited, None
         if future is None:
             self._unheard = error
             return
         self._service.free()
         if error is None:
-            future.set_result(thing)
+            future.set_result(item)
         else:
             future.set_exception(error)
 
@@ -338,6 +339,6 @@ async def left(request: Request) -> None:
 
 
 def _forget(done: asyncio.Future[Any]) -> None:
-    """An error that nobody asks for is none to complain about."""
+    """Retrieve the error, so that asyncio does not log it as never retrieved."""
     if not done.cancelled():
         done.exception()

@@ -27,7 +27,7 @@ T = TypeVar("T")
 
 
 class Statement(msgspec.Struct, forbid_unknown_fields=True):
-    """`parameters`: for ?, $1 or :name. `limit`: rows of a page, at most."""
+    """`parameters`: for ?, $1 or :name. `limit`: the most rows on a page."""
 
     sql: str
     parameters: list[Any] | dict[str, Any] = []
@@ -42,8 +42,9 @@ class Column(msgspec.Struct):
 
 
 class Rows(msgspec.Struct):
-    """What the last statement of a text gives. `row_count`: rows that were changed, or that are in this answer. `next`:
-    where the next page is; null: there is none. `truncated`: there are more rows, but a transaction has no pages."""
+    """The result of the last statement in the text. `row_count`: the rows that were changed, or that are in this
+    answer. `next`: the URL of the next page, or null. `truncated`: there are more rows, but a transaction has no
+    pages."""
 
     columns: list[Column]
     rows: list[list[Any]]
@@ -63,7 +64,7 @@ async def post(call: Call[Statement]) -> Response:
 
 
 def _run(session: Session, body: Statement, is_alone: bool, use: Callable[[RowStream], T]) -> T:
-    """What `use` makes of the result of the last statement."""
+    """Run the statements, and return `use` of the last one's result."""
     def checked(rows: RowStream) -> T:
         if is_alone and session.in_transaction:
             raise InvalidTransactionState("the transaction was left open, and has been rolled back; one that is to last"

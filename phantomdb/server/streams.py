@@ -1,8 +1,8 @@
-"""Answers that are files: rows as they are made, in pieces, as fast as the client reads.
+"""Answers that are files: rows are sent in pieces as they are computed, as fast as the client reads.
 
     write(session, file)  in a thread --> pieces --> the client
 
-Memory has one piece, however large the result. An error before the first piece is an answer like any other; a later one
+Memory holds one piece, however large the result. An error before the first piece is a normal error answer; a later one
 cuts the connection, so that half a result is never taken for the whole.
 """
 from __future__ import annotations
@@ -30,8 +30,8 @@ BATCH_ROWS = 1000                        # written at a time
 PIECE_BYTES = 256 << 10
 LINES, CSV, ARROW, EXCEL = ("application/x-ndjson", "text/csv", "application/vnd.apache.arrow.stream",
                             "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")
-FOR_PEOPLE = "text/csv;for=spreadsheets"  # they read its accents, and take no text for a formula
-# By media type, the first that fits. JSON lines are written by whoever has the rows, others as COPY writes files.
+FOR_PEOPLE = "text/csv;for=spreadsheets"  # so that they read accents, and take no text for a formula
+# By media type; the first match counts. The caller writes JSON lines itself; COPY's writers do the others.
 FORMS = {
     LINES: None, ARROW: FileFormat("arrow stream"), EXCEL: FileFormat("excel"),
     FOR_PEOPLE: FileFormat("csv", ",", "", has_header=True, encoding="utf-8-sig", is_for_people=True),
@@ -39,7 +39,8 @@ FORMS = {
 
 
 def wanted(accept: str, offered: Collection[str]) -> str | None:
-    """The file that an Accept header asks for; None: JSON, page by page. NotAcceptable: it is one for other answers."""
+    """The file format that an Accept header asks for; None: JSON pages. Raises NotAcceptable if this route does not
+    offer that format."""
     accept = accept.replace(" ", "")
     form = next((media_type for media_type in FORMS if media_type in accept), None)
     if form is not None and form not in offered and "*/*" not in accept and "application/json" not in accept:
@@ -48,7 +49,7 @@ def wanted(accept: str, offered: Collection[str]) -> str | None:
 
 
 class Pieces(io.RawIOBase):
-    """A file whose content is given on in pieces."""
+    """A file that passes its content on in pieces."""
 
     def __init__(self, give: Callable[[bytes], None]) -> None:
         self._give, self._pending = give, bytearray()
@@ -63,17 +64,17 @@ class Pieces(io.RawIOBase):
         return len(data)
 
     def keep_waiting(self) -> None:
-        """The first bytes take their time; the client hears that they are being made."""
+        """Send an empty piece, to tell the client that the first bytes are still being computed."""
         self._give(b"")
 
     def rest(self) -> bytes:
-        """What is left to be given on."""
+        """Take the buffered bytes."""
         pending, self._pending = bytes(self._pending), bytearray()
         return pending
 
 
 async def streamed(call: Call[Any], media_type: str, write: Callable[[Session, Pieces, bool], None]) -> Response:
-    """`write(session, file, whether it is alone)`: not in a transaction that the client holds."""
+    """Calls `write(session, file, is_alone)`; `is_alone` means outside a client's transaction."""
     def work(session: Session, give: Callable[[bytes], None]) -> bytes:
         file = Pieces(give)
         write(session, file, flow.lease is None)

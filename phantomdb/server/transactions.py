@@ -38,7 +38,7 @@ class TransactionBusy(RequestError):
 
 @dataclass(slots=True, eq=False)
 class Lease:
-    """`timer`: rolls it back; None while a request uses it. `forget`: of Callers.watch()."""
+    """`timer` rolls it back, and is None while a request uses it. `forget` comes from Callers.watch()."""
 
     caller: Caller
     session: Session
@@ -49,7 +49,7 @@ class Lease:
 
 
 class Leases:
-    """Of one server, in its event loop. `expired` is called with the session of a lease that has run out."""
+    """The leases of one server, used in its event loop. `expired` is called with the session of an expired lease."""
 
     def __init__(self, options: ServerOptions, callers: Callers, expired: Callable[[Session], None]) -> None:
         self._options, self._callers, self._expired = options, callers, expired
@@ -67,7 +67,7 @@ class Leases:
 
     @contextmanager
     def room(self) -> Iterator[None]:
-        """For one more, which is opened in it. Overloaded."""
+        """Reserve room for one more lease, to be opened inside the block. Raises Overloaded."""
         if len(self._leases) + self._beginning >= self._options.transactions_max:
             raise Overloaded(f"{self._options.transactions_max} transactions are open; end some of them")
         self._beginning += 1
@@ -77,19 +77,19 @@ class Leases:
             self._beginning -= 1
 
     def named(self, request: Request, caller: Caller) -> Lease | None:
-        """The one that a request names. NotFound."""
+        """The lease that a request names, if any. Raises NotFound."""
         token = request.headers.get(HEADER)
         return None if token is None else self.find(token, caller)
 
     def find(self, token: str, caller: Caller) -> Lease:
-        """NotFound: there is none, or it is another's."""
+        """Raises NotFound if there is none, or it belongs to another caller."""
         lease = self._leases.get(token)
         if lease is None or lease.caller != caller:
             raise NotFound("there is no such transaction: it has ended, or its lease has run out")
         return lease
 
     def take(self, lease: Lease) -> None:
-        """For one request. TransactionBusy."""
+        """Take the lease for one request. Raises TransactionBusy."""
         if lease.timer is None:
             raise TransactionBusy
         lease.timer.cancel()
@@ -170,7 +170,7 @@ async def begin(call: Call[Begin]) -> Response:
 
 
 async def commit(call: Call[None]) -> Response:
-    """Who has not got the answer may ask again: the token is good for that for a day."""
+    """A client that lost the answer may repeat the request: the token stays valid for that for a day."""
     from phantomdb.server.node.receipts import TokenReceipt
     receipt = TokenReceipt(call.path.token)
 
@@ -184,7 +184,7 @@ async def commit(call: Call[None]) -> Response:
     try:
         await _in_lease(call, work)
     except NotFound:
-        await asyncio.to_thread(call.service.require)        # another node may know it
+        await asyncio.to_thread(call.service.require)        # the leader may have the receipt
         if not receipt.is_there(call.service.database):
             raise
     return json_response(Ended("committed"))
@@ -205,5 +205,7 @@ async def _in_lease(call: Call[None], work: Callable[[Session], None]) -> None:
 OPERATIONS = (
     Operation("POST", "/transactions", begin, "Begin a transaction for several requests", body=Begin, answer=Begun,
               status=201),
-    Operation("POST", "/transactions/{token}/commit", commit, "Commit it", path_types=TransactionPath, answer=Ended),
-    Operation("POST", "/transactions/{token}/rollback", rollback, "Undo it", path_types=TransactionPath, answer=Ended))
+    Operation("POST", "/transactions/{token}/commit", commit, "Commit a transaction",
+              path_types=TransactionPath, answer=Ended),
+    Operation("POST", "/transactions/{token}/rollback", rollback, "Roll a transaction back",
+              path_types=TransactionPath, answer=Ended))

@@ -34,7 +34,7 @@ READ_BYTES = 64 << 10
 
 
 def wire_frontend(name: str) -> WireFrontend:
-    """FeatureNotSupported: there is none, or it has no protocol."""
+    """Raises FeatureNotSupported if there is no such frontend, or it has no protocol."""
     wire = frontend(name)
     if not isinstance(wire, WireFrontend):
         raise FeatureNotSupported(f'the frontend "{name}" has no protocol of its own')
@@ -44,7 +44,7 @@ def wire_frontend(name: str) -> WireFrontend:
 @asynccontextmanager
 async def offered(service: Service, listeners: Mapping[str, socket.socket], tls: ssl.SSLContext | None = None
                   ) -> AsyncIterator[None]:
-    """Frontends by name, each on its socket. At the end what runs is answered."""
+    """Serves each named frontend on its socket. At the end, running requests are still answered."""
     clients: dict[asyncio.Task[None], asyncio.StreamReader] = {}
 
     async def serve(protocol: WireFrontend, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -56,7 +56,7 @@ async def offered(service: Service, listeners: Mapping[str, socket.socket], tls:
         clients[task] = reader
         try:
             await _Client(service, writer).talk(protocol, reader)
-        except (OSError, Overloaded):                        # gone, or to come again later
+        except (OSError, Overloaded):                        # the client is gone, or has to retry later
             pass
         except PhantomError as error:
             log.warning("connection", extra={"facts": {"frontend": protocol.name, "error": type(error).__name__}})
@@ -73,7 +73,7 @@ async def offered(service: Service, listeners: Mapping[str, socket.socket], tls:
         for server in servers:
             server.close()
         for reader in clients.values():
-            reader.feed_eof()                                # as if the client had said goodbye
+            reader.feed_eof()                                # as if the client had closed the connection
         await asyncio.gather(*clients, return_exceptions=True)
 
 
@@ -102,7 +102,7 @@ class _Client:
             while (connection is None or connection.is_open) and (data := await reader.read(READ_BYTES)):
                 if self._caller is not None:
                     self._service.callers.require(self._caller)
-                # Nothing runs in the session of this request, only its limits are taken.
+                # Nothing runs in this request's session; only its limits are used.
                 self._writer.write(await self._service.run_for(self._caller or LOCAL, work, _stays))
                 await self._writer.drain()
         finally:

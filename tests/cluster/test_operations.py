@@ -154,7 +154,7 @@ def test_a_removal_that_cannot_end_is_refused_at_once(nodes: list[Nearby], monke
     monkeypatch.setattr(members, "CHANGE_S", 3600.0)         # for which it would try otherwise
     nodes[2].close()
     eventually(lambda: status(nodes[0])["survives"] == 0)
-    with pytest.raises(InvalidArgument, match="no majority would be left: 3 "):
+    with pytest.raises(InvalidArgument, match="no majority would be left, as these voters do not answer: 3\\."):
         ask(nodes_at(nodes[0].address), "remove", 2)
     ask(nodes_at(nodes[0].address), "remove", 3)
     assert eventually(lambda: len(status(nodes[0])["nodes"]) == 2)

@@ -169,7 +169,7 @@ def test_what_others_could_not_reach_or_would_get_in_clear_is_refused() -> None:
             homes.require_peer(address)
     with pytest.raises(InvalidArgument, match="do not encrypt"):
         homes.require_same(False, None)
-    with pytest.raises(InvalidArgument, match="cannot find this one"):
+    with pytest.raises(InvalidArgument, match="cannot reach this one"):
         homes.require_same(True, ("public", "secret"))
     assert homes.is_near("127.0.0.1:1") and homes.is_near("[::1]:1")
     assert not homes.is_near("db.example:1") and not homes.is_near("127.0.0.1.example:1")

@@ -267,7 +267,7 @@ def test_a_connection_has_one_session(served: Served) -> None:
     for number, status in ((1, "done"), (2, "error")):
         line.send([number, "hello", {"version": 1, "session": bytes(15) + bytes((number,))}])
         assert line.answer(number)[1] == status
-    assert len(served.server.sessions._held) == 1
+    assert len(served.server.sessions._holders) == 1
     line.close()
 
 
@@ -379,7 +379,7 @@ def test_all_ends_with_a_connection_whatever_fails(served: Served, monkeypatch: 
         assert failed.wait(120)
         db.sql("SET lock_timeout = '60s'")
         db.sql("SELECT pg_advisory_lock(1)")
-        until(lambda: len(served.server.sessions._held) == 1)
+        until(lambda: len(served.server.sessions._holders) == 1)
 
 
 def test_what_a_connection_makes_the_server_keep(served: Served) -> None:

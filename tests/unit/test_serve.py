@@ -153,7 +153,7 @@ def test_other_machines_need_keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     for host in ("0.0.0.0", "::", "192.0.2.1", "example.org"):
         for more in ((), ("--certificate", certificate, "--certificate-key", key)):
             said = refused(monkeypatch, capsys, tmp_path / "db", "--host", host, *more)
-            assert "there are no keys; make one first: phantomdb keys add" in said
+            assert "there are no keys; add one first: phantomdb keys add" in said
     assert not (tmp_path / "db").exists()
 
 
@@ -229,14 +229,14 @@ def test_certificates_that_are_none(tmp_path: Path, monkeypatch: pytest.MonkeyPa
             ((certificate, missing), rf"No such file or directory: '{missing}'"),
             ((missing, key), rf"No such file or directory: '{missing}'"),
             ((tmp_path, key), rf"Is a directory: '{tmp_path}'"),
-            ((text, key), rf"{text} and {key} are no certificate and its key in PEM"),
-            ((certificate, text), rf"{certificate} and {text} are no certificate and its key in PEM"),
-            ((certificate,), rf"{certificate} and the key in it are no certificate and its key in PEM"),
+            ((text, key), rf"{text} and {key} are not a certificate and its key in PEM"),
+            ((certificate, text), rf"{certificate} and {text} are not a certificate and its key in PEM"),
+            ((certificate,), rf"{certificate} and the key in it are not a certificate and its key in PEM"),
             ((certificate, other), rf"{other} is encrypted")):
         words = zip(("--certificate", "--certificate-key"), arguments, strict=False)
         assert re.search(expected, refused(monkeypatch, capsys, tmp_path / "db", *(word for pair in words
                                                                                   for word in pair)))
-    assert "say --certificate, too" in refused(monkeypatch, capsys, tmp_path / "db", "--certificate-key", key)
+    assert "needs --certificate" in refused(monkeypatch, capsys, tmp_path / "db", "--certificate-key", key)
     assert not (tmp_path / "db").exists()
 
 

@@ -1,9 +1,9 @@
-"""What nodes tell each other of themselves, every second or two, and what a leader concludes.
+"""The condition that nodes report to each other every second or two, and what a leader concludes from it.
 
-A leader whose disk is nearly full, or whose clock is far ahead of the others', lets another node lead: commits would
-fail here, or get times of the future, which AS OF and times to live go by. Nothing else rests on clocks.
+A leader hands over when its disk is nearly full, because commits would fail, or when its clock is far ahead of the
+others', because commits would get future timestamps, which AS OF and TTLs rely on. Nothing else depends on clocks.
 
-The keys of clients go along: the file that was changed last counts everywhere.
+The clients' keys travel with the condition: the most recently changed file wins on all nodes.
 """
 from __future__ import annotations
 
@@ -21,19 +21,19 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
 AHEAD_S = 5.0
-KNOWN_S = 10.0                           # after which nobody knows how a silent node is
+KNOWN_S = 10.0                           # a report expires after this
 log = logging.getLogger("phantomdb.server")
 
 
 class Condition(msgspec.Struct, frozen=True):
     clock: float                         # its time of day, as time.time()
     free_bytes: int
-    keys_ns: int = 0                     # when its file of keys was changed, and what is in it
+    keys_ns: int = 0                     # mtime and content of its key file
     keys: bytes = b""
 
 
 class Conditions:
-    """Of all nodes, as one of them knows them. `reserve_bytes`: what a leader's disk should have."""
+    """What one node knows of the condition of all. `reserve_bytes` is the free space that a leader should have."""
 
     def __init__(self, replica: int, directory: str, secrets: Path, reserve_bytes: int) -> None:
         self._replica, self._directory, self._secrets = replica, directory, secrets
@@ -46,7 +46,7 @@ class Conditions:
         return Condition(now(), free_bytes(self._directory), changed_ns, data)
 
     def learn(self, replica: int, data: bytes) -> None:
-        """What a node has packed."""
+        """Record the condition that another node has packed."""
         condition = msgspec.msgpack.decode(data, type=Condition)
         self._others[replica] = time.monotonic(), condition.clock - now(), condition
         if keys.adopt(self._secrets, condition.keys, condition.keys_ns):
@@ -54,11 +54,11 @@ class Conditions:
 
     def better(self, voters: Iterable[int]) -> tuple[int, str]:
         """Who should lead instead of this node, and why; (0, ""): nobody."""
-        known = {replica: (ahead_s, condition) for replica in voters if replica in self._others
-                 for heard, ahead_s, condition in [self._others[replica]] if time.monotonic() < heard + KNOWN_S}
-        clocks = sorted([0.0, *(ahead_s for ahead_s, _ in known.values())])
+        recent = {replica: (ahead_s, condition) for replica in voters if replica in self._others
+                  for heard, ahead_s, condition in [self._others[replica]] if time.monotonic() < heard + KNOWN_S}
+        clocks = sorted([0.0, *(ahead_s for ahead_s, _ in recent.values())])
         middle_s = clocks[(len(clocks) - 1) // 2]
-        fit = [replica for replica, (ahead_s, condition) in known.items()
+        fit = [replica for replica, (ahead_s, condition) in recent.items()
                if condition.free_bytes >= self._reserve_bytes and ahead_s - middle_s < AHEAD_S]
         reason = ("its disk is nearly full" if free_bytes(self._directory) < self._reserve_bytes else
                   f"its clock is {-middle_s:.0f} s ahead" if -middle_s > AHEAD_S else "")

@@ -1,4 +1,4 @@
-"""Whether nodes have the same: a digest of all that one had at a moment."""
+"""A digest of all data at a timestamp, to check that nodes agree."""
 from __future__ import annotations
 
 import struct
@@ -14,7 +14,7 @@ _SIZES = struct.Struct("<BIQ")
 
 
 def digest(database: Database, timestamp: int) -> str:
-    """SnapshotTooOld: the versions of then are gone."""
+    """Raises SnapshotTooOld if the versions of that time are gone."""
     hasher = blake2b(digest_size=16)
     with everything_at(database.store, timestamp) as kinds:
         for prefix, snapshot in kinds:

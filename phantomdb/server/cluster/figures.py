@@ -1,4 +1,4 @@
-"""What /metrics tells of a cluster. Each node knows its term; the leader how far the others are."""
+"""The cluster's figures for /metrics. Every node reports its term; the leader also reports the lag of the others."""
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -27,7 +27,7 @@ class ClusterFigures:
                 ("voters", "Nodes that vote", sum(node["role"] != "learner" for node in status["nodes"]))):
             yield GaugeMetricFamily(f"phantomdb_cluster_{name}", meaning, value)
         if leads:
-            yield GaugeMetricFamily("phantomdb_cluster_survives", "So many more nodes may fail", status["survives"])
+            yield GaugeMetricFamily("phantomdb_cluster_survives", "How many more nodes may fail", status["survives"])
             alive = GaugeMetricFamily("phantomdb_cluster_node_alive", "1: the node answers the leader", labels=["node"])
             lag = GaugeMetricFamily("phantomdb_cluster_node_lag_seconds",
                                     "How much older its newest commit is than the leader's", labels=["node"])
@@ -38,5 +38,5 @@ class ClusterFigures:
             yield from (alive, lag)
         bounds = [*map(str, BOUNDS_S), "+Inf"]
         yield HistogramMetricFamily(
-            "phantomdb_cluster_commit_seconds", "From a commit's entry in this leader's log until a majority has it, "
-            "of a sample", buckets=list(zip(bounds, accumulate(times.counts), strict=True)), sum_value=times.sum_s)
+            "phantomdb_cluster_commit_seconds", "Time until a majority has a commit of this leader, sampled",
+            buckets=list(zip(bounds, accumulate(times.counts), strict=True)), sum_value=times.sum_s)

@@ -1,10 +1,10 @@
-"""The database of a server. In a cluster it may have to be opened anew while the server runs.
+"""Owns a server's database, which in a cluster may have to be reopened while the server runs.
 
     main thread     serving() --> clients are answered --> stop() --> nobody uses it --> serving() again --> ...
-    another one                        move(work) --------^                 '--> work() --^
+    another thread                     move(work) --------^                 '--> work() --^
 
-Two things ask for it: the first --join makes a database that stood alone the first of several, and a node that is far
-behind the others takes a copy of their database. Clients wait meanwhile, and go on by themselves.
+That happens in two cases: the first --join turns a standalone database into the first node of a cluster, and a node
+that is far behind installs a copy of another's database. Clients wait meanwhile, then continue by themselves.
 """
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ if TYPE_CHECKING:
     from phantomdb.core.options import Options
     from phantomdb.server.cluster.member import Member
 
-JOIN_TIMEOUT_S = 60.0                    # for the leader to be there and take a new node
+JOIN_TIMEOUT_S = 60.0                    # for a leader to accept a new node
 log = logging.getLogger("phantomdb.server")
 
 
 class Addresses(NamedTuple):
-    """Of this server, as others reach it: host:port, and a URL. `client` is empty where no node may be."""
+    """How others reach this server: host:port twice, and a URL. `client` is empty if there is no node port."""
 
     peer: str
     client: str
@@ -43,34 +43,35 @@ class Addresses(NamedTuple):
 
 
 def is_near(address: str) -> bool:
-    """Whether host:port can be this machine's alone."""
+    """Whether host:port is a loopback address."""
     return is_loopback(address.rpartition(":")[0])
 
 
 def require_peer(address: str) -> None:
-    """InvalidArgument: other nodes could not find this one there."""
+    """Raises InvalidArgument if other nodes could not reach this one at the address."""
     host, _, port = address.rpartition(":")
     host = host.strip("[]")
     if host in ("0.0.0.0", "::", ""):
-        raise InvalidArgument(f"{host} is no address by which other nodes find this one: say --host with its own")
+        raise InvalidArgument(f"{host} is not an address that other nodes can reach: give this node's with --host")
     try:
         listen(host, int(port)).close()
     except OSError as error:
-        raise InvalidArgument(f"other nodes are to find this one at {address}, and that is not free "
-                              f"({error.strerror}): say another --peer-port") from None
+        raise InvalidArgument(f"other nodes must reach this one at {address}, but that is not free "
+                              f"({error.strerror}): choose another --peer-port") from None
 
 
 def require_same(is_near: bool, keys: object) -> None:
-    """InvalidArgument: nothing goes over a network in clear, and nobody finds another machine's loopback address."""
+    """Raises InvalidArgument unless all nodes use loopback addresses, or none does: nothing may cross a network
+    unencrypted, and another machine's loopback address is unreachable."""
     if not is_near and keys is None:
-        raise InvalidArgument("this cluster was begun on 127.0.0.1, and its nodes do not encrypt what they tell each "
-                              "other: begin one with --host and the address of the first machine")
+        raise InvalidArgument("this cluster was started on 127.0.0.1, so its nodes do not encrypt their traffic: "
+                              "start a new one with --host and the address of the first machine")
     if is_near and keys is not None:
-        raise InvalidArgument("nodes on other machines cannot find this one on 127.0.0.1: say --host with its address")
+        raise InvalidArgument("nodes on other machines cannot reach this one on 127.0.0.1: use --host with its address")
 
 
 def save_secret(file: Path, data: bytes) -> None:
-    """Unless there is one. For its owner alone."""
+    """Create the file, readable only by its owner, unless it exists."""
     with suppress(FileExistsError), open(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as target:
         target.write(data)
         target.flush()
@@ -79,30 +80,30 @@ def save_secret(file: Path, data: bytes) -> None:
 
 @contextmanager
 def _advice() -> Iterator[None]:
-    """A damaged node need not be repaired."""
+    """Adds to a CorruptionError that a damaged node needs no repair."""
     try:
         yield
     except CorruptionError as error:
-        raise CorruptionError(f"{error}. The other nodes have all of it: start this one with a new, empty folder and "
+        raise CorruptionError(f"{error}. The other nodes have the data: start this one with a new, empty folder and "
                               "--join, and it gets a copy") from None
 
 
 class Home:
-    """Opens the database in `directory`, as a node if it is one or `join` names others. InvalidArgument; errors of
-    open()."""
+    """Opens the database in `directory`: as a node if the folder is a node's or `join` names a cluster. Raises
+    InvalidArgument and the errors of open()."""
 
     def __init__(self, directory: Path, options: Options, addresses: Addresses, secrets: Path, join: str | None = None,
                  certificate: Path | None = None) -> None:
-        """`secrets`: the folder of the files that tell who may use the server. `certificate`: of its HTTP."""
+        """`secrets` is the folder of the key files; `certificate` is the one for HTTPS."""
         self.secrets, self.certificate = secrets, certificate
         self.directory, self._options, self._addresses = str(directory), options, addresses
         self._changed = threading.Condition()
-        self._is_served = self._is_moving = False            # guarded by the condition, as what follows
+        self._is_served = self._is_moving = False            # the condition guards these and `_stop`
         self._stop: Callable[[], object] | None = None
         self.moves = 0
-        self.failure: BaseException | None = None            # after which the server ends
+        self.failure: BaseException | None = None            # the error that ends the server
         self.member: Member | None = None
-        self.others: Target | None = None                    # of --join
+        self.others: Target | None = None                    # the nodes that --join names
         identity = self._identity(join)
         if identity is None:
             self.database = Database(directory, options)
@@ -115,43 +116,43 @@ class Home:
                 raise
 
     def _identity(self, join: str | None) -> Identity | None:
-        """None: the database stands alone."""
+        """None for a standalone database."""
         if not Path(self.directory, NODE).exists() and join is None:
-            return None                                      # nothing of a cluster is loaded
+            return None                                      # without importing the cluster's modules
         from phantomdb.cluster import identity
         with _advice():
-            known = identity.read(self.directory)
+            saved = identity.read(self.directory)
         if not self._addresses.client:
-            raise InvalidArgument(f"{self.directory} is a node's: say --node-port, by which others and clients find it")
+            raise InvalidArgument(f"{self.directory} is a node's folder, so the server needs --node-port")
         require_peer(self._addresses.peer)
-        if known is not None:
-            require_same(is_near(self._addresses.peer), known.keys)
+        if saved is not None:
+            require_same(is_near(self._addresses.peer), saved.keys)
         if join is None:
-            return known
+            return saved
         from phantomdb.client.cluster import nodes_at
         self.others = nodes_at(join)
-        if known is None:
+        if saved is None:
             if Path(self.directory, CURRENT).exists():
                 raise InvalidArgument(f"{self.directory} has a database of its own: join with a new folder, which gets "
-                                      "what the others have")
-            known = self._joined(self.others)
-        return known
+                                      "a copy of the cluster's data")
+            saved = self._joined(self.others)
+        return saved
 
     def _joined(self, others: Target) -> Identity:
-        """Ask to belong to them."""
+        """Ask the cluster to accept this node."""
         from phantomdb.client.cluster import ask
         from phantomdb.client.errors import NumberTaken
         from phantomdb.cluster.identity import Identity, packed
         while True:
             invitation = ask(others, "invite", timeout_s=JOIN_TIMEOUT_S)
             require_same(is_near(self._addresses.peer), invitation["keys"])
-            # The number is in this folder before anybody hears of it: nobody may vote under one that was forgotten.
+            # Store the number before announcing it: a node must not vote under a number that it could forget.
             identity = Identity(invitation["cluster"], invitation["newest"] + 1, os.urandom(8).hex(), {},
                                 invitation["keys"] and tuple(invitation["keys"]))
             own = identity.move(*self._addresses)
             Path(self.directory).mkdir(parents=True, exist_ok=True)
             identity.write(self.directory)
-            for name, data in invitation["secrets"].items():         # who may use one may use all
+            for name, data in invitation["secrets"].items():         # every node accepts the same keys
                 save_secret(self.secrets / name, data)
             with suppress(NumberTaken):
                 identity.learn(ask(others, "join", identity.cluster, packed([own]), timeout_s=JOIN_TIMEOUT_S))
@@ -172,7 +173,7 @@ class Home:
 
     @contextmanager
     def serving(self) -> Iterator[Database]:
-        """Waits until there is a database to be served. What has ended the node."""
+        """Waits until the database can be served. Raises the error that has ended the node, if any."""
         with self._changed:
             self._changed.wait_for(lambda: not self._is_moving)
             if self.failure is not None:
@@ -186,7 +187,7 @@ class Home:
                 self._changed.notify_all()
 
     def stop_with(self, stop: Callable[[], object], moves: int) -> None:
-        """How to end what serving() has begun, when there had been so many moves."""
+        """Register how to stop serving. Stops at once if there has been a move since the count `moves` was read."""
         with self._changed:
             self._stop = stop
             if self.moves != moves or self.failure is not None:
@@ -206,7 +207,7 @@ class Home:
     # ---------------------------------------------------------------- for others
 
     def move(self, work: Callable[[], Any]) -> None:
-        """Calls it when nobody uses the database."""
+        """Stop serving, and call `work` once the database is no longer in use."""
         with self._changed:
             self._is_moving = True
             self.moves += 1
@@ -224,7 +225,7 @@ class Home:
                 self._changed.notify_all()
 
     def reopen(self, between: Callable[[], object]) -> None:
-        """For move(): as a node's from now on."""
+        """For move(): close the database, call `between`, and reopen it as a node's."""
         self.database.close()
         between()
         self._open_as_node()
@@ -237,38 +238,38 @@ class Home:
                 self._stop()
 
     def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0) -> None:
-        """Before anything is read or written for a client; `reads_anywhere`: that reads from a follower, too, which may
-        be so far behind. NotLeader."""
+        """Called before any read or write for a client. With `reads_anywhere` a follower may answer, if it lags by at
+        most `max_staleness_s`. Raises NotLeader."""
         if self.member is not None:
             self.member.require(reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s)
 
     def named(self, error: NotLeader) -> NotLeader:
-        """With the leader, for who has tried to write elsewhere."""
+        """The error with the leader's address, for a client that tried to write on a follower."""
         return error if self.member is None or error.leader else self.member.elsewhere()
 
     def near_leader(self) -> str | None:
-        """Where clients find it, when it is another node of this machine and all talk in clear."""
+        """The leader's address for clients, if it is another node on this machine and traffic is unencrypted."""
         return None if self.member is None else self.member.near_leader()
 
     def is_node(self, what: str, arguments: tuple[Any, ...]) -> bool:
-        """Whether who asks where the others are belongs to them."""
+        """Whether this is a request for the nodes' addresses that comes from a node of this cluster."""
         return (self.member is not None and what == "places" and bool(arguments)
                 and compare_digest(str(arguments[0]).encode(), self.member.identity.cluster.encode()))
 
     def asked(self, what: str, arguments: list[Any]) -> Any:
-        """By a node or an administrator. NotLeader: not yet, or elsewhere."""
+        """Answer the request of a node or an administrator. NotLeader means: retry, or ask the leader."""
         if self.member is not None:
             return self.member.asked(what, arguments)
         if what != "invite":
             raise InvalidArgument("this server stands alone; phantomdb serve DIR --join makes another one its follower")
         if not self._addresses.client:
-            raise InvalidArgument("this server has no --node-port, by which others could join it")
+            raise InvalidArgument("this server has no --node-port, so no other node can join it")
         require_peer(self._addresses.peer)
         with self._changed:
             is_first, self._is_moving = not self._is_moving, True
         if is_first:
             threading.Thread(target=self.move, args=(self._become_first,), name="phantomdb-move", daemon=True).start()
-        raise NotLeader("this database becomes the first of its cluster, as it is")
+        raise NotLeader("this server is becoming the first node of its cluster; try again")
 
     def _become_first(self) -> None:
         from phantomdb.cluster.identity import Identity, new_keys

@@ -1,8 +1,8 @@
-"""A server's part in its cluster: consensus over its database, who may use it here, who belongs.
+"""A server's part in its cluster: consensus over its database, clients' access, and membership.
 
-    clients         the leader answers, as long as it is certain to be one; others name it
-    joining         invite --> join: it copies what there is --> the leader lets it vote when that helps
-    where all are   each node asks another one every second, and tells what it knows itself
+    clients         the leader answers while it is sure to lead; other nodes redirect to it
+    joining         invite --> join: the node copies the data --> the leader lets it vote when that helps
+    addresses       every second, each node exchanges the addresses it knows with another node
 """
 from __future__ import annotations
 
@@ -39,20 +39,20 @@ if TYPE_CHECKING:
     from phantomdb.client.servers import Target
     from phantomdb.server.cluster.home import Home
 
-LOOK_S = 1.0                             # between looks at who is where, and who may vote
-ELECTION_S = 4.0                         # for which a client's call waits for a leader to be known
+LOOK_S = 1.0                             # between checks of addresses and voters
+ELECTION_S = 4.0                         # how long a client's call waits for a leader
 PAUSE_S = 0.02
-LAG_MS_MAX = 1000                        # of a node that is to vote
-CHANGE_S = 8.0                           # for a change of members, or of the leader: who asks waits for 10 s
+LAG_MS_MAX = 1000                        # the lag up to which a learner may become a voter
+CHANGE_S = 8.0                           # for a change of members or leader; the client waits 10 s
 HAND_OVERS = 3                           # attempts; commits wait during each
-RESERVE_SEGMENTS = 2                     # of the log, for which a leader's disk should have room
-REPLACED_S = 30.0                        # of silence, in which a node could have come back with another address
-GOODBYE_S = 1.0                          # for another one to take over from a server that ends
+RESERVE_SEGMENTS = 2                     # log segments for which a leader's disk should have room
+REPLACED_S = 30.0                        # how long a silent node may take to return at another address
+GOODBYE_S = 1.0                          # for the hand-over when a server stops
 log = logging.getLogger("phantomdb.server")
 
 
 class Member:
-    """Works from start() to close(). NewerFormat."""
+    """Runs from start() to close(). Raises NewerFormat if the cluster uses a newer format."""
 
     def __init__(self, home: Home, identity: Identity) -> None:
         self._home, self.identity, self.replica = home, identity, identity.replica
@@ -68,7 +68,7 @@ class Member:
         self._is_ending = threading.Event()
         self._conditions = Conditions(self.replica, home.directory, home.secrets,
                                       RESERVE_SEGMENTS * home.database.options.log_segment_bytes)
-        self._fresh_at = float("-inf")                       # all that was committed before then can be read here
+        self._fresh_at = float("-inf")                       # all commits before this time are readable here
         self._thread = threading.Thread(target=self._look, name="phantomdb-members", daemon=True)
 
     def start(self) -> None:
@@ -85,7 +85,7 @@ class Member:
         self.node.stop()
 
     def _replace(self, arrival: IncomingCheckpoint) -> LocalStore:
-        """In the node's thread: another node's database has arrived, since this one is far behind."""
+        """Called in the node's thread when another node's database has arrived for this lagging node."""
         home = self._home
         before = home.database.store
         home.move(lambda: home.reopen(lambda: arrival.install(before)))
@@ -95,8 +95,8 @@ class Member:
     # ---------------------------------------------------------------- clients
 
     def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0) -> None:
-        """Return once all that was committed before the call, or so many seconds earlier, can be read here. NotLeader:
-        another node takes calls."""
+        """Return once all that was committed before the call, or up to `max_staleness_s` earlier, is readable here.
+        Raises NotLeader if another node takes the calls."""
         began = time.monotonic()
         if self.node.log.replica.strict_ts() or (reads_anywhere and began - self._fresh_at < max_staleness_s):
             return
@@ -112,12 +112,12 @@ class Member:
 
     @property
     def leads(self) -> bool:
-        """As far as it knows; require() makes sure."""
+        """As far as this node knows; require() makes sure."""
         return self.node.raft.leader == self.replica
 
     @property
     def leader_url(self) -> str | None:
-        """That of the leader, this node maybe. None: nobody leads as far as is known here."""
+        """The leader's URL, which may be this node's. None: no leader is known."""
         leader = self.identity.locations.get(self.node.raft.leader)
         return None if leader is None else leader.http
 
@@ -129,7 +129,7 @@ class Member:
     def elsewhere(self) -> NotLeader:
         leader = self.identity.locations.get(self.node.raft.leader)
         if leader is None:
-            return NotLeader("the nodes of this cluster that can reach each other are no majority, or are just "
+            return NotLeader("the nodes that can reach each other are not a majority of this cluster, or are just "
                              "electing a leader")
         error = NotLeader(f"another node leads the cluster: {leader.http}, phantomdb://{leader.client}")
         error.leader, error.url = leader.client, leader.http
@@ -144,7 +144,7 @@ class Member:
     # ---------------------------------------------------------------- where the others are
 
     def _connect(self) -> None:
-        """Consensus talks to all that are known."""
+        """Connect consensus to all known nodes."""
         locations = [location for location in self.identity.locations.values() if location.replica != self.replica]
         transport = self.node.transport
 
@@ -158,7 +158,7 @@ class Member:
         self.node.call(connect)
 
     def _learn(self, data: bytes) -> None:
-        """From any thread."""
+        """Merge another node's list of addresses; any thread may call this."""
         with self._mutex:
             if not self.identity.learn(data):
                 return
@@ -166,7 +166,7 @@ class Member:
         self._connect()
 
     def _exchange(self, address: str) -> None:
-        """With one node: what it knows, and what this one does."""
+        """Exchange addresses and conditions with one node."""
         locations = packed(list(self.identity.locations.values()))
         try:
             other, locations, condition = ask_once(
@@ -176,11 +176,11 @@ class Member:
             self._conditions.learn(other, condition)
         except NodeRemoved as error:
             self._home.fail(error)
-        except (PhantomError, OSError, ValueError):          # it is not there now, or speaks otherwise; a disk is full
+        except (PhantomError, OSError, ValueError):          # it is down or incompatible, or a disk is full
             pass
 
     def _node_at(self, address: str) -> Target:
-        """They all have one key for encrypted connections."""
+        """The target for a node's address. All nodes share one key for encrypted connections."""
         if self.identity.keys is None:
             return nodes_at(address)
         return nodes_at(f"phantomdb://{address}?server={public_of(secret_of(self._home.secrets / SECRET_FILE))}")
@@ -209,7 +209,7 @@ class Member:
                 self._step_aside()
 
     def _step_aside(self) -> None:
-        """A leader that is in a bad way lets a better one lead. ChangeRefused."""
+        """Hand over if this node leads and another is in better condition. Raises ChangeRefused."""
         leading = self.node.raft.leading
         if leading is not None and not leading.heir:
             heir, reason = self._conditions.better(
@@ -219,7 +219,7 @@ class Member:
                 self.node.call(lambda raft, now: raft.transfer(heir, now))
 
     def _join_again(self) -> None:
-        """Its process may have ended before there was an answer."""
+        """Repeat the request to join: the process may have ended before it was answered."""
         if self._home.others is not None and self.replica not in self.node.raft.members.all:
             try:
                 self._learn(ask_once(self._home.others, "join", self.identity.cluster, packed([self._own])))
@@ -232,11 +232,11 @@ class Member:
         return [location.client for location in list(self.identity.locations.values())
                 if location.replica != self.replica and not self.node.raft.members.is_gone(location.replica)]
 
-    # ---------------------------------------------------------------- who belongs: in the node's thread
+    # ---------------------------------------------------------------- members: in the node's thread
 
     def _promote(self, raft: Raft, now: float) -> None:
-        """Let learners vote that have caught up. An even number of voters survives no more failures than one less, and
-        has one more that can fail: then one of them goes on learning."""
+        """Promote the learners that have caught up. An even number of voters survives no more failures than the odd
+        number below it, and has one more node that can fail, so in that case one stays a learner."""
         if raft.leading and not raft.members.outgoing and (lost := self._replaced(raft.leading, now)):
             self._remove(lost, raft, now)
         elif raft.leading and raft.members.learners and not raft.members.outgoing:
@@ -245,8 +245,8 @@ class Member:
                 raft.change(voters, learners, now)
 
     def _replaced(self, leading: Leader, now: float) -> int:
-        """A node that is silent while a newer one answers at its address: the machine lost its disk, and has joined
-        anew. 0: none."""
+        """A silent node at whose address a newer node answers: the machine lost its disk and has joined again. 0:
+        none."""
         locations = self.identity.locations
         newest = {locations[replica].client: replica for replica in sorted(leading.peers) if replica in locations}
         return next((replica for replica, peer in leading.peers.items()
@@ -266,14 +266,14 @@ class Member:
         voters = tuple(one for one in members.voters if one != replica)
         learners = tuple(one for one in members.learners if one != replica)
         if not voters:
-            raise InvalidArgument("it is the only one that votes: let others join first, and wait until one votes")
+            raise InvalidArgument("it is the only voter: let another node join first, and wait until that one votes")
         if raft.leading:
             patience_s = raft.settings.election_max_s
             silent = [one for one in voters if one != self.replica
                       and now - raft.leading.peers[one].answered > patience_s]
             if 2 * len(silent) >= len(voters):
-                raise InvalidArgument(f"without it no majority would be left: {', '.join(map(str, silent))} of those "
-                                      "that vote do not answer. Start them first, or remove those")
+                raise InvalidArgument("without it no majority would be left, as these voters do not answer: "
+                                      f"{', '.join(map(str, silent))}. Start them first, or remove them instead")
             voters, learners = _with_ready(raft, raft.leading, voters, learners, now)
         raft.change(voters, learners, now)
 
@@ -285,7 +285,7 @@ class Member:
             "remove": self._take_out, "transfer": self._hand_over, "finalize": self._finalize,
             "moment": self._moment, "digest": self._digest}
         if what not in questions:
-            raise InvalidArgument(f"nodes are not asked to {what!r}")
+            raise InvalidArgument(f"nodes have no request {what!r}")
         return questions[what](*arguments)
 
     def _lead(self) -> None:
@@ -303,7 +303,7 @@ class Member:
             raise InvalidArgument("this is a node of another cluster")
 
     def _locations(self, cluster: str, replica: int, locations: bytes, condition: bytes) -> tuple[int, bytes, bytes]:
-        """For a node. NodeRemoved."""
+        """Answers another node's exchange. Raises NodeRemoved."""
         self._require_cluster(cluster)
         if self.node.raft.has_removed(replica):
             raise NodeRemoved
@@ -312,7 +312,7 @@ class Member:
         return self.replica, packed(list(self.identity.locations.values())), packed_condition(self._conditions.own())
 
     def _join(self, cluster: str, locations: bytes) -> bytes:
-        """NumberTaken; NotLeader."""
+        """Add a learner. Raises NumberTaken or NotLeader."""
         self._require_cluster(cluster)
         self._lead()
         newcomer = Identity(cluster, 0, "")
@@ -321,17 +321,17 @@ class Member:
             if location.format < self.node.raft.members.format:
                 raise InvalidArgument(f"this cluster uses format {self.node.raft.members.format}, which that version "
                                       "does not read: install the one that the other nodes have")
-            known = self.identity.locations.get(location.replica)
+            existing = self.identity.locations.get(location.replica)
             members = self.node.raft.members
-            if members.is_gone(location.replica) or (known is not None and known.owner != location.owner):
+            if members.is_gone(location.replica) or (existing is not None and existing.owner != location.owner):
                 raise NumberTaken
             self._learn(locations)
             self._change(lambda raft, now, replica=location.replica: self._add(replica, raft, now))
         return packed(list(self.identity.locations.values()))
 
     def _change(self, change: Any) -> float:
-        """Begin a change of members, when the one before has ended; until when it should have. InvalidArgument,
-        NotLeader."""
+        """Begin a change of members once the previous one has ended; return the deadline for it. Raises InvalidArgument
+        or NotLeader."""
         deadline = time.monotonic() + CHANGE_S
         while True:
             try:
@@ -352,13 +352,13 @@ class Member:
             time.sleep(PAUSE_S)
 
     def _hand_over(self, replica: int | None) -> int:
-        """To the node of this number, or to the one that is the least behind. Returns who leads then."""
+        """Hand over to this node, or with None to the one that lags least. Return the new leader."""
         self._lead()
         deadline, attempts = time.monotonic() + CHANGE_S, 0
         while self.node.raft.leader in (0, self.replica):
             leading = self.node.raft.leading
             if time.monotonic() > deadline or (leading and not leading.heir and attempts == HAND_OVERS):
-                raise InvalidArgument("it did not take over, and this node leads on")
+                raise InvalidArgument("it did not take over, and this node still leads")
             if leading and not leading.heir:                 # it has not begun, or took too long
                 attempts += 1
                 try:
@@ -370,7 +370,7 @@ class Member:
         return self.node.raft.leader
 
     def _finalize(self) -> int:
-        """Use the newest format that all nodes read; which one that is."""
+        """Switch to the newest format that all nodes read, and return it."""
         self._lead()
         locations, members = self.identity.locations, self.node.raft.members
         format_ = min((locations[replica].format if replica in locations else 1) for replica in members.all)
@@ -379,13 +379,13 @@ class Member:
         return format_
 
     def _moment(self) -> int:
-        """Of now, for _digest() of all nodes."""
+        """The current timestamp, at which all nodes then compute _digest()."""
         self._lead()
         self.require()
         return self._home.database.timestamp
 
     def _digest(self, timestamp: int) -> str:
-        """Of all data as of then. Each node answers itself."""
+        """The digest of this node's data as of the timestamp."""
         self.require(reads_anywhere=True)
         return digest(self._home.database, timestamp)
 
@@ -396,7 +396,7 @@ class Member:
         return self.seen()
 
     def seen(self) -> dict[str, Any]:
-        """What this node knows; who does not lead knows little of the others."""
+        """This node's view of the cluster. A follower knows little about the others."""
         return self.node.call(self._seen)
 
     def _seen(self, raft: Raft, now: float) -> dict[str, Any]:
@@ -422,14 +422,14 @@ class Member:
 
 
 def _lag_ms(raft: Raft, match: int) -> int:
-    """How much older its newest entry is than the newest one here."""
+    """How much older a follower's newest entry, `match`, is than the newest one here."""
     last = raft.trail.newest.last
     return 0 if match >= last else (last - match) >> LOGICAL_BITS
 
 
 def _with_ready(raft: Raft, leading: Leader, voters: tuple[int, ...], learners: tuple[int, ...],
                 now: float) -> tuple[tuple[int, ...], tuple[int, ...]]:
-    """With the learners that have caught up among the voters, as far as their number stays odd."""
+    """Voters and learners after promoting the learners that have caught up; the number of voters stays odd."""
     ready = [replica for replica in learners if (peer := leading.peers[replica]).streaming
              and now - peer.answered <= LOOK_S and peer.match >= leading.first
              and _lag_ms(raft, peer.match) <= LAG_MS_MAX]

@@ -1,4 +1,4 @@
-"""Over HTTP: who belongs to the cluster, and letting another node lead. As `phantomdb cluster` has it."""
+"""/cluster: the status and transfer commands of `phantomdb cluster` over HTTP."""
 from __future__ import annotations
 
 import asyncio
@@ -14,8 +14,8 @@ from phantomdb.server.operations import Call, Operation, json_response
 
 
 class Node(msgspec.Struct):
-    """`silent_s`: since when nothing was heard of it. `lag_s`: how much older its newest commit is. `format`: the
-    newest one that it reads."""
+    """`silent_s`: time since its last answer. `lag_s`: how much older its newest commit is than the leader's. `format`:
+    the newest format that it reads."""
 
     node: int
     address: str | None
@@ -39,7 +39,7 @@ class Status(msgspec.Struct):
 
 
 class TransferRequest(msgspec.Struct, forbid_unknown_fields=True):
-    """Who is to lead; null: the node that is least behind."""
+    """`node`: the new leader; null: the node that lags least."""
 
     node: int | None = None
 
@@ -49,7 +49,7 @@ class NewLeader(msgspec.Struct):
 
 
 async def _ask(call: Call[Any], least: Role, what: str, *arguments: Any) -> Any:
-    """InsufficientPrivilege, NotLeader, InvalidArgument."""
+    """Raises InsufficientPrivilege, NotLeader or InvalidArgument."""
     caller, home = call.service.caller(call.request), call.service.home
     require(caller.role, least, "ask nodes")
     if home is None or home.member is None:

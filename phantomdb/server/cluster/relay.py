@@ -1,11 +1,11 @@
-"""Every node answers HTTP: what needs the leader is passed on to it, and its answer comes back as it is.
+"""Every node answers HTTP: a request that needs the leader is forwarded, and the answer is returned unchanged.
 
     client --> any node --> console, /health, /metrics ...: answered here
                         '-> reads with the header Phantom-Read: nearest, too
                         '-> all else, when another node leads --> the leader, with the same headers, key and body
 
-An ASGI middleware. The leader decides who may do what, as if it had been asked at once. A request is passed on by one
-node only: who does not lead answers those with "not me" (421), and the first node looks anew who does.
+An ASGI middleware. The leader checks permissions as if it had been asked directly. A request is forwarded only once: a
+node that does not lead answers a forwarded request with 421, and the first node looks the leader up again.
 """
 from __future__ import annotations
 
@@ -32,18 +32,18 @@ if TYPE_CHECKING:
 
 OWN = frozenset(("/", "/graphiql", "/openapi.json", "/health", "/ready", "/metrics", "/backup"))
 READABLE = ("/sql", "/pages", "/collections", "/catalog")
-PASSED_ON = b"phantomdb-passed-on"       # a header: another node sends this
-ELECTION_S = 4.0                         # for which a request waits for a leader
+PASSED_ON = b"phantomdb-passed-on"       # the header of a forwarded request
+ELECTION_S = 4.0                         # how long a request waits for a leader
 PAUSE_S = 0.02
 CONNECT_S = 2.0
-BODY_BYTES_KEPT = 1 << 20                # to send it once more when the leader has changed
+BODY_BYTES_KEPT = 1 << 20                # buffered, to resend it when the leader has changed
 IDLE_CONNECTIONS_MAX = 100
-IDLE_S = 2.0                             # less than uvicorn's 5 s: else the leader might close one that is just used
-# They are of one connection, or whoever answers the client adds them.
+IDLE_S = 2.0                             # below uvicorn's 5 s, or the leader might close a connection in use
+# Hop-by-hop headers, and those that this node adds itself.
 _OF_CONNECTION = {b"connection", b"keep-alive", b"proxy-connection", b"te", b"trailer", b"transfer-encoding",
                   b"upgrade", b"date", PASSED_ON}
 _OF_HANDSHAKE = b"sec-websocket-"
-SERVICE_RESTART = 1012                   # closes a WebSocket whose client is to come again
+SERVICE_RESTART = 1012                   # the close code that tells a WebSocket client to reconnect
 _ROUTE = SimpleNamespace(path="passed on")                   # for log and metrics
 
 
@@ -56,7 +56,7 @@ class Relay:
         self._app, self._home = app, home
         self._pool: httpcore.AsyncConnectionPool | None = None
         self._tls: ssl.SSLContext | None = None
-        self._trusted_ns = 0                                 # when the certificate was changed that it believes
+        self._trusted_ns = 0                                 # mtime of the trusted certificate
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
@@ -77,7 +77,7 @@ class Relay:
         scope["route"] = _ROUTE
         try:
             if isinstance(caller := scope["state"]["caller"], failures.Forbidden):
-                raise caller                                 # by where it comes from, which only this node sees
+                raise caller                                 # only this node sees the client's address
             if any(name == PASSED_ON for name, _ in scope["headers"]):
                 raise NotMe
             if scope["type"] == "websocket":
@@ -91,12 +91,12 @@ class Relay:
                 await failures.answer(error)(scope, receive, send)
 
     def _trusting(self) -> ssl.SSLContext:
-        """A leader that shows this server's own certificate is believed, too: it may be signed by nobody else."""
+        """Also trusts a leader that presents this server's own certificate, which may be self-signed."""
         if self._tls is None:
             self._tls = ssl.create_default_context()
             self._tls.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         if (certificate := self._home.certificate) is not None:
-            with suppress(OSError):                          # it is none yet: somebody is writing it
+            with suppress(OSError):                          # the file is being written
                 if (changed_ns := certificate.stat().st_mtime_ns) != self._trusted_ns:
                     self._tls.load_verify_locations(certificate)
                     self._trusted_ns = changed_ns
@@ -105,14 +105,14 @@ class Relay:
     # ---------------------------------------------------------------- requests
 
     async def _pass_on(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
-        """NotLeader, CommitUnknown; errors of reading the body."""
+        """Raises NotLeader, CommitUnknown, and the errors of reading the body."""
         body = _Body(receive)
         await body.begin()
         work = asyncio.ensure_future(self._answered(member, scope, body, send))
         gone = asyncio.ensure_future(body.left())
         try:
             await asyncio.wait((work, gone), return_when=asyncio.FIRST_COMPLETED)
-        finally:                                             # without its client the leader need not go on
+        finally:                                             # cancel the request when the client has left
             gone.cancel()
             work.cancel()
             await asyncio.wait((work, gone))
@@ -127,7 +127,7 @@ class Relay:
             await asyncio.sleep(PAUSE_S)
 
     async def _ask(self, leader: str, scope: Scope, body: _Body, send: Send) -> bool:
-        """False: this one has done nothing, as it does not lead or cannot be reached."""
+        """False: the node has done nothing, because it does not lead or cannot be reached."""
         import httpcore
         if self._pool is None:
             self._pool = httpcore.AsyncConnectionPool(
@@ -157,7 +157,7 @@ class Relay:
         except (httpcore.ConnectError, httpcore.ConnectTimeout):
             return False
         except (httpcore.NetworkError, httpcore.ProtocolError):
-            if is_begun:                                     # the client sees that the end is missing
+            if is_begun:                                     # the client sees a truncated answer
                 return True
             if scope["method"] in ("GET", "HEAD"):
                 raise NotLeader("the leader was lost before it answered") from None
@@ -169,7 +169,7 @@ class Relay:
         """NotLeader: the leader cannot be reached."""
         from websockets.asyncio.client import connect
         from websockets.exceptions import WebSocketException
-        await receive()                                      # that it wants to connect
+        await receive()                                      # the websocket.connect message
         address, headers = urlsplit(leader), dict(scope["headers"])
         is_sealed = address.scheme == "https"
         tls: dict[str, Any] = {
@@ -210,14 +210,14 @@ class Relay:
                     way.cancel()
                 await asyncio.gather(*ways, return_exceptions=True)
         code = there.protocol.close_code or SERVICE_RESTART
-        with suppress(RuntimeError):                         # it was the client that has left
+        with suppress(RuntimeError):                         # the client has already left
             await send({"type": "websocket.close", "reason": there.protocol.close_reason or "",
                         "code": SERVICE_RESTART if code in (1005, 1006, 1015) else code})
 
 
 def _near(scope: Scope) -> float | None:
-    """How old what a request reads may be, if it takes that from this node: the headers Phantom-Read: nearest, and
-    Phantom-Max-Staleness with seconds. None: it wants the leader."""
+    """The staleness that a request accepts if it asks to read from this node, by the headers `Phantom-Read: nearest`
+    and Phantom-Max-Staleness (seconds). None: it needs the leader."""
     headers = dict(scope["headers"])
     if (scope["type"] != "http" or headers.get(b"phantom-read") != b"nearest" or b"phantom-transaction" in headers
             or not scope["path"].startswith(READABLE)):
@@ -229,7 +229,7 @@ def _near(scope: Scope) -> float | None:
 
 
 async def _leader(member: Member) -> str:
-    """The URL of its HTTP, maybe this node's own. NotLeader: nobody leads."""
+    """The leader's URL, which may be this node's. Raises NotLeader if there is no leader."""
     deadline = time.monotonic() + ELECTION_S
     while (url := member.leader_url) is None:
         if time.monotonic() > deadline:
@@ -243,13 +243,13 @@ def _passed(headers: Iterable[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]
 
 
 class _Body:
-    """Of a request: kept while it is small."""
+    """A request's body, whose first BODY_BYTES_KEPT are buffered so that it can be resent."""
 
     def __init__(self, receive: Receive) -> None:
         self._receive = receive
-        self._kept: list[bytes] = []
+        self._buffered: list[bytes] = []
         self._is_whole = asyncio.Event()
-        self.is_used_up = False                              # what was sent of it is gone
+        self.is_used_up = False                              # an unbuffered part was sent, so it cannot be resent
 
     async def _next(self) -> bytes:
         message: Message = await self._receive()
@@ -261,11 +261,11 @@ class _Body:
     async def begin(self) -> None:
         size = 0
         while not self._is_whole.is_set() and size < BODY_BYTES_KEPT:
-            self._kept.append(await self._next())
-            size += len(self._kept[-1])
+            self._buffered.append(await self._next())
+            size += len(self._buffered[-1])
 
     async def parts(self) -> AsyncIterator[bytes]:
-        for part in self._kept:
+        for part in self._buffered:
             yield part
         while not self._is_whole.is_set():
             self.is_used_up = True

@@ -4,9 +4,9 @@
     /graphiql      GraphiQL                                               static/graphiql.html
     /console/...   scripts and styles of both                             static/, and of others static/vendor/
 
-Pages need no key, as they hold no data; they ask for one when a route with data wants it. What comes from the database
-is text to them: scripts build elements, never markup, and the policy that goes with each file lets a browser do nothing
-else. static/main.js is where to begin reading.
+The pages need no key, as they hold no data; they ask for one when a route requires it. They treat everything from the
+database as text: scripts build elements, never markup, and each file's content security policy enforces that. Start
+reading at static/main.js.
 """
 from __future__ import annotations
 
@@ -30,17 +30,17 @@ STATIC = Path(__file__).with_name("static")
 
 POLICY = ("default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
           "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
-# No string becomes markup or code. GraphiQL's libraries make some of theirs from strings.
+# No string may become markup or code. Not for GraphiQL, whose libraries build markup from strings.
 TEXT_ONLY = "; require-trusted-types-for 'script'; trusted-types 'none'"
 HEADERS = {
     "X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer", "Cross-Origin-Opener-Policy": "same-origin",
     "Cross-Origin-Resource-Policy": "same-origin",
-    "Cache-Control": "no-cache",                             # asked for again, and answered by "not modified"
+    "Cache-Control": "no-cache",                             # the browser revalidates, and gets "not modified"
 }
 
 
 def routes(_service: Service) -> list[BaseRoute]:
-    """Of all pages, which reach the data by other routes only."""
+    """The routes of the pages, which get their data only through other routes."""
     return [
         Route("/", _page("index.html", POLICY + TEXT_ONLY)), Route("/graphiql", _page("graphiql.html", POLICY)),
         Route("/graphiql/", lambda _request: RedirectResponse("../graphiql")),           # its links are relative
@@ -57,7 +57,7 @@ def _page(name: str, policy: str) -> Callable[[Request], Awaitable[FileResponse]
 
 
 class _Guarded:
-    """Adds the headers to files, too: somebody may open one by itself."""
+    """Adds the security headers to static files too, since a file can be opened directly."""
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app

@@ -1,9 +1,9 @@
-"""What a client can ask for: each call by its name, in the session of its connection.
+"""The calls that a client can make, by name. Each runs in the session of its connection.
 
     [7, "sql", "SELECT name FROM item WHERE id = ?", [5]]
         ->  [7, "rows", ["name"], [[5]], [["cup"]], "SELECT", 1, ...]
 
-`run` gives the answer without the call's number: a status and what belongs to it.
+`run` returns the answer without the call's number: a status and its fields.
 """
 from __future__ import annotations
 
@@ -37,17 +37,17 @@ if TYPE_CHECKING:
     from phantomdb.server.node.peer import Peer
 
 VERSION = 1                              # of the protocol
-PAGE_ROWS = 10_000                       # of an answer; what is left waits for "next"
-STREAM_BYTES = 8 << 20                   # of Arrow, as a page
-COLLECTIONS_MAX = 1000                   # that a connection remembers
-TEXTS_MAX = 1000                         # that a connection may name by their numbers
-TEXT_LENGTH_MAX = 1 << 14                # of one; longer ones have their values in them, and do not come again
+PAGE_ROWS = 10_000                       # in an answer; the rest waits for "next"
+STREAM_BYTES = 8 << 20                   # of Arrow data in a page
+COLLECTIONS_MAX = 1000                   # cached by one connection
+TEXTS_MAX = 1000                         # statements that a connection may refer to by number
+TEXT_LENGTH_MAX = 1 << 14                # longer statements contain their values, and are not repeated
 _READING_KEYS = ("get", "multi_get", "scan")
 _KEY_VALUE = (*_READING_KEYS, "snapshot", "put", "delete", "write", "delete_range")
 _OF_TRANSACTION = ("get_for_update",)
-# What may change something, and takes effect once.
+# Calls that may write, and so must take effect only once.
 _CHANGING = frozenset(("sql", "run", "many", "commit", "graphql", "documents", "kv", "load", "copy", "import"))
-# Of a database; those that only its administrator may call.
+# Methods of the database, and the role that each needs.
 _DATABASE = {"stats": Role.READER, "sync": Role.WRITER, "flush": Role.ADMIN, "compact": Role.ADMIN,
              "verify": Role.ADMIN, "checkpoint": Role.ADMIN}
 _DOCUMENTS = frozenset("""
@@ -59,14 +59,14 @@ Answer = tuple[Any, ...]
 
 
 class Calls(FileCalls):
-    """Of one connection; one runs at a time. `is_trusted`: the operating system has told who is there."""
+    """The calls of one connection; one runs at a time. `is_trusted`: the operating system has identified the user."""
 
     def __init__(self, server: NodeServer, peer: Peer, *, is_trusted: bool, is_far: bool = False) -> None:
         super().__init__()
         self._server, self._peer, self._is_trusted, self._is_far = server, peer, is_trusted, is_far
         self._session: Session | None = None
         self._inner: Session | None = None                   # of the last transaction
-        self._key: str | None = None                         # with which the client came
+        self._key: str | None = None                         # the client's API key
         self.sql: Any = None
         self._takes_arrow = self._reads_anywhere = False
         self._max_staleness_s = 0.0
@@ -75,17 +75,17 @@ class Calls(FileCalls):
         self._texts: dict[str, int] = {}                     # statements that the client may name by a number
         self._by_number: list[str] = []
         self._columns: dict[int, tuple[Any, Any]] = {}       # of their results, as the client knows them
-        self.collections: dict[str, Any] = {}               # of documents, outside of transactions
-        self._results: dict[int, Iterator[Any]] = {}         # what has not been fetched, by number
+        self.collections: dict[str, Any] = {}                # cached for use outside transactions
+        self._results: dict[int, Iterator[Any]] = {}         # unfetched pages, by number
         self._streams: dict[int, Stream] = {}
         self._snapshots: dict[int, Snapshot] = {}
         self._numbers = itertools.count(1)
         self._interruption = Cancellation()                  # of the call that runs
-        self.welcomed = 0                                    # Gate.generation when it was looked whether it may be here
-        self._identity: bytes | None = None                  # of a session that may go on in another connection
+        self.welcomed = 0                                    # Gate.generation at the last check of its key
+        self._identity: bytes | None = None                  # of a session that another connection may resume
         self.receipts: Receipts | None = None
         self._quick = QuickCalls(self, peer, server.changes)
-        self._known: dict[str, Callable[..., Answer]] = {
+        self._by_name: dict[str, Callable[..., Answer]] = {
             name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")}
 
     @property
@@ -94,7 +94,7 @@ class Calls(FileCalls):
 
     @property
     def session(self) -> Session:
-        """Unauthorized: the client has not said who it is."""
+        """Raises Unauthorized before hello."""
         if self._session is None:
             raise Unauthorized("the first call of a connection is hello")
         return self._session
@@ -104,7 +104,7 @@ class Calls(FileCalls):
         return self._is_trusted or self._server.gate.knows(self._key)
 
     def run(self, name: str, arguments: list[Any], number: Any = 0) -> Answer:
-        """All errors of the database; TypeError: the arguments do not fit."""
+        """Raises any error of the database, and InvalidArgument if the arguments do not fit the call."""
         generation = self._server.gate.generation
         if name not in ("hello", "cluster"):
             if not self.is_welcome:
@@ -114,7 +114,7 @@ class Calls(FileCalls):
         for session in (self._session, self._inner):
             if session is not None:
                 session.within = self._interruption
-        call = self._known.get(name)
+        call = self._by_name.get(name)
         if call is None:
             raise InvalidArgument(f"there is no call {name!r}; this server speaks version {VERSION}")
         thread.check = self._interruption.check              # until the next call that this thread runs
@@ -128,7 +128,7 @@ class Calls(FileCalls):
             if self.receipts is not None and name in _CHANGING:
                 return self.receipts.run(number, lambda: self._called(name, call, arguments), self.failed)
             return self._called(name, call, arguments)
-        except NotLeader as error:                           # it wants to write
+        except NotLeader as error:                           # a write on a follower
             raise error if home is None else home.named(error) from None
 
     @staticmethod
@@ -138,36 +138,36 @@ class Calls(FileCalls):
         except TypeError:
             try:
                 inspect.signature(call).bind(*arguments)
-            except TypeError as error:                       # the call itself is wrong, not what it asks for
+            except TypeError as error:                       # wrong arguments, not an error inside the call
                 raise InvalidArgument(f"{name}: {error}") from None
             raise
 
     def failed(self, error: BaseException) -> Answer:
-        """The answer that tells of it."""
+        """The answer that reports this error."""
         return "error", described(error) | {"state": self.state}
 
     def settle(self) -> None:
-        """After a call, and before the next."""
+        """Called between two calls."""
         if self._session is not None:
             self._quick.settle()
 
     @property
     def inner(self) -> Session | None:
-        """That of the transaction that the call "begin" has begun."""
+        """The session of the transaction that the call "begin" has started."""
         return None if self.transaction is None else self._inner
 
     def expect(self) -> None:
-        """Before a call is given to a thread: interrupt() ends it, also when it has not begun yet."""
+        """Called before a call is handed to a thread, so that interrupt() ends it even before it has begun."""
         self._interruption = Cancellation()
 
     def interrupt(self) -> None:
-        """From any thread."""
+        """Any thread may call this."""
         for stream in list(self._streams.values()):
             stream.close()
         self._interruption.cancel()
 
     def close(self) -> None:
-        """Ends everything, from the last line to the first, whatever fails; then raises that."""
+        """Close everything, in reverse order of the lines below. An error is raised only after all steps have run."""
         with contextlib.ExitStack() as ends:
             if self._identity is not None:
                 ends.callback(self._server.sessions.leave, self._identity, self._peer)
@@ -188,8 +188,8 @@ class Calls(FileCalls):
         """{"version", "key", "database", "session", "window", "settings"}"""
         if greeting.get("version", 0) < 1:
             raise InvalidArgument(f"this server speaks version {VERSION} of the protocol")
-        if self._session is not None:                        # nobody would end what that one has begun
-            raise InvalidArgument("this connection has a session; another one needs another connection")
+        if self._session is not None:                        # nothing would close the first session
+            raise InvalidArgument("this connection already has a session; open another connection")
         name, role = "local", Role.ADMIN
         if not self._is_trusted:
             key = str(greeting.get("key") or "")
@@ -215,14 +215,14 @@ class Calls(FileCalls):
         return "done", about
 
     def call_cluster(self, key: str, what: str, *arguments: Any) -> Answer:
-        """Of its nodes, which know its name, and of administrators. It needs no hello, and any node answers."""
+        """For nodes, which know the cluster's name, and administrators. It needs no hello, and any node answers."""
         home = self._server.home
         if home is None:
-            raise InvalidArgument("this server is for the programs of its machine")
+            raise InvalidArgument("this server only serves programs on its own machine")
         if not (self._is_trusted or home.is_node(what, arguments)):
             _, role, _ = self._server.gate.let_in(key, is_far=self._is_far)
             require(role, Role.ADMIN, "ask nodes")
-        self._peer.admit()                                   # the answer may take longer than a stranger may stay
+        self._peer.admit()                                   # the answer may take longer than STRANGER_S
         return "done", home.asked(what, list(arguments))
 
     # ---------------------------------------------------------------- SQL
@@ -235,19 +235,19 @@ class Calls(FileCalls):
             self._by_number.append(text)
         if number is not None:
             self._columns.pop(number, None)
-            self._has_told(number, parameters, result)
+            self._client_has_columns(number, parameters, result)
         return self._answered(result, number)
 
     def call_run(self, number: int, parameters: Any) -> Answer:
-        """A statement that was asked before, by its number."""
+        """Run an earlier statement again, by its number."""
         result = self._frontend("sql").execute(self._by_number[number], parameters)
         status, names, types, *rest = self._answered(result)
-        return (status, None, None, *rest) if self._has_told(number, parameters, result) else (
-            status, names, types, *rest)
+        has_columns = self._client_has_columns(number, parameters, result)
+        return (status, None, None, *rest) if has_columns else (status, names, types, *rest)
 
-    def _has_told(self, number: int, parameters: Any, result: Result) -> bool:
-        """Whether the client knows the columns of a statement that has run; it does with the answer to come. The next
-        time it may be answered at once."""
+    def _client_has_columns(self, number: int, parameters: Any, result: Result) -> bool:
+        """Whether the client already has the columns of a statement that has run; if not, this answer sends them. Also
+        registers the statement for the quick path."""
         columns = result.names, result.types
         is_known = self._columns.get(number) == columns
         if not is_known:
@@ -261,16 +261,17 @@ class Calls(FileCalls):
         return "done", self._frontend("sql").execute_many(text, rows)
 
     def _answered(self, result: Result, number: int | None = None) -> Answer:
-        """("rows", names, types, rows, tag, row count, number of what is left, notices, state,
-        number of the statement[, settings, if they are not those the client knows])"""
+        """("rows", names, types, rows, tag, row count, number of the remaining pages, notices, state, number of the
+        statement[, settings, if they differ from those the client knows])"""
         notices = list(self._frontend("sql").notices)
         session = self.session
-        told: tuple[Any, ...] = ()
+        changed_settings: tuple[Any, ...] = ()
         if session.settings != self._settings and not session.in_transaction:
             self._settings = dict(session.settings)
-            told = (self._settings,)
+            changed_settings = (self._settings,)
         if not result.has_rows:
-            return "rows", None, None, None, result.tag, result.row_count, None, notices, self.state, number, *told
+            return ("rows", None, None, None, result.tag, result.row_count, None, notices, self.state, number,
+                    *changed_settings)
         rows: Any
         count, left = result.row_count, None
         if self._takes_arrow and (arrow := result.streams(PAGE_ROWS, STREAM_BYTES)) is not None:
@@ -282,12 +283,12 @@ class Calls(FileCalls):
                 left = self._keep(iter(lambda: result.fetchmany(PAGE_ROWS), []))
             count = result.row_count
         return ("rows", list(result.names), [type_to_wire(type_) for type_ in result.types], rows, result.tag,
-                count, left, notices, self.state, number, *told)
+                count, left, notices, self.state, number, *changed_settings)
 
     @property
     def state(self) -> int:
-        """1: BEGIN has begun a transaction. 2: a statement failed in it, and it can only be rolled back. And 4: the
-        session has something that would be missed in another one."""
+        """1: in a transaction that BEGIN started. 2: a statement failed in it, so it can only be rolled back. Plus 4 if
+        the session has state that a new session would lack."""
         session = self._session
         if session is None:
             return 0
@@ -295,7 +296,7 @@ class Calls(FileCalls):
             session.holds_state or bool(self.sql.prepared))
 
     def call_isolation(self, level: str) -> Answer:
-        """Of the transactions that BEGIN begins, and of statements alone."""
+        """Set the isolation level for BEGIN and for single statements."""
         if level not in ISOLATIONS:
             raise InvalidArgument(f"isolation must be one of {ISOLATIONS}, not {level!r}")
         self.session.default_isolation = level
@@ -322,11 +323,11 @@ class Calls(FileCalls):
     # ---------------------------------------------------------------- transactions
 
     def call_begin(self, isolation: str = "serializable", turn: int | None = None, holds: bool = False) -> Answer:
-        """`turn`: the number of an advisory lock that the transaction is to hold before it sees anything. `holds`:
-        nobody changes what it has read, until it ends."""
+        """`turn` is an advisory lock that the transaction takes before it reads anything. With `holds`, others cannot
+        change what it has read until it ends."""
         session = self.session
         if self.transaction is not None:
-            raise InvalidArgument("this connection has a transaction; end it first")
+            raise InvalidArgument("this connection already has a transaction; end it first")
         transaction = self.database.transaction(isolation=isolation)         # type: ignore[arg-type]
         self._inner = self.database.session(session.name, session.user, session.role)
         self._inner.within = self._interruption              # while it waits for its turn
@@ -355,12 +356,12 @@ class Calls(FileCalls):
         return "done", None
 
     def call_outcome(self, session: bytes, number: int) -> Answer:
-        """When a call of this session, or of one whose connection was lost, was committed; nil: it was not."""
+        """The commit timestamp of a call, also of a session whose connection was lost; nil if it was not committed."""
         _ = self.session
         return "done", self._server.sessions.outcome(session, number, self._peer)
 
     def call_mark(self) -> Answer:
-        """Of a savepoint."""
+        """Set the mark of a savepoint."""
         return "done", self._open().core.mark()
 
     def call_rollback_to(self, mark: int) -> Answer:
@@ -393,7 +394,7 @@ class Calls(FileCalls):
         return "done", None if method == "create_collection" else result
 
     def _collection(self, name: str) -> Any:
-        """Each time the same, outside of transactions: it learns."""
+        """Outside transactions the same object is reused, because it caches its fast paths."""
         if self.transaction is not None:
             return self._frontend("document").collection(name)
         collection = self.collections.get(name)
@@ -438,7 +439,7 @@ class Calls(FileCalls):
         return self._read(self._open().kv if is_inside else self.database.kv, method, arguments)
 
     def call_snapshot(self, number: int, method: str, *arguments: Any) -> Answer:
-        """Reads keys and values as they were at one moment."""
+        """Read keys and values from a snapshot."""
         if number not in self._snapshots:
             raise SnapshotClosed
         if method not in _READING_KEYS:
@@ -458,7 +459,7 @@ class Calls(FileCalls):
         return "done", number, stream.about
 
     def call_item(self, number: int, timeout_s: float) -> Answer:
-        """The next thing of a subscription, or none in so many seconds; and whether it has ended."""
+        """The next item of a subscription, or none after the timeout; and whether the subscription has ended."""
         return "item", *self._streams[number].item(timeout_s)
 
     # ---------------------------------------------------------------- the database

@@ -1,9 +1,9 @@
-"""Changes by statements that the server knows: begun by the loop's thread, answered when the disk has them.
+"""Commits of known statements: the loop's thread begins them, and answers when they are on disk.
 
     16 clients insert a row each --> 16 commits begun --> one sync of the log --> 16 answers
 
-So a client that waits for the disk needs no thread that waits with it. In a cluster it is a majority of disks, and
-consensus tells when they have a commit.
+So a client that waits for the disk needs no waiting thread. In a cluster it waits for a majority of disks, and
+consensus reports the commit.
 """
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ if TYPE_CHECKING:
     from phantomdb.core.query.fast.statements import FastChange
     from phantomdb.core.query.session import Session
 
-ALONE_ROUNDS = 20                        # after which it seems that there is only one client
+ALONE_ROUNDS = 20                        # polls with one active client, after which it counts as the only one
 
 Answer = list[Any]
 Begun = tuple[tuple[int, int], tuple["QuickAnswers", Any, Any, bytes]]  # the connection, the call, its answer
 
 
 class DeferredCommit:
-    """Commits nothing for a session, but keeps what it would commit."""
+    """Takes a session's transaction instead of committing it."""
 
     def __init__(self) -> None:
         self.transaction: TransactionCore | None = None
@@ -47,8 +47,8 @@ class DeferredCommit:
 
 
 def run_deferred(session: Session, change: FastChange, parameters: list[Any]) -> tuple[Answer, TransactionCore] | None:
-    """What a change answers, behind the call's number, and the transaction that is to be committed before. None: it is
-    for the general path, and nothing has happened."""
+    """A change's answer, without the call's number, and the transaction that must be committed before it is sent. None:
+    use the general path; nothing has happened."""
     session.commits = commits = DeferredCommit()
     try:
         result = change.run(session, parameters)
@@ -61,7 +61,7 @@ def run_deferred(session: Session, change: FastChange, parameters: list[Any]) ->
 
 
 class Changes:
-    """Of a server. For the loop's thread, but for what says otherwise."""
+    """The pending commits of a server. Methods are for the loop's thread unless they say otherwise."""
 
     def __init__(self, engine: Engine, replica: Replica | None = None) -> None:
         self._engine, self._replica = engine, replica
@@ -70,13 +70,13 @@ class Changes:
             self.woken = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
             replica.tell_outcomes(self.woken, self._answer)
         self.begun: list[Begun] = []                         # since hand_over(), by all connections
-        self._only, self._rounds = -1, 0                     # who has sent something alone, and how often in a row
-        self._groups: SimpleQueue[list[Begun]] = SimpleQueue()                   # an empty one is the last
-        self._thread: threading.Thread | None = None         # which waits for the disk; once that is needed
+        self._only, self._rounds = -1, 0                     # the only active connection, and for how many polls
+        self._groups: SimpleQueue[list[Begun]] = SimpleQueue()                   # an empty group ends the thread
+        self._thread: threading.Thread | None = None         # waits for the disk; started on demand
 
     def hand_over(self, events: list[tuple[int, int]]) -> None:
-        """When these have been looked at. As long as one connection alone sends something, nobody waits for this
-        thread, which then waits for the disk itself: that saves a change of threads there and back."""
+        """Called after these events have been handled. While only one connection is active, the loop's thread waits for
+        the disk itself: it delays no one, and saves two thread switches."""
         if len(events) == 1 and events[0][0] == self._only:
             self._rounds += 1
         else:
@@ -101,7 +101,7 @@ class Changes:
         self._answer()
 
     def _answer(self) -> None:
-        """From any thread: what a majority has, or what has become of it otherwise."""
+        """Answer the commits that consensus has settled, for better or worse. Any thread may call this."""
         assert self._replica is not None
         for (quick, peer, number, message), error in self._replica.settled():
             try:
@@ -109,12 +109,12 @@ class Changes:
                     peer.finish(peer.written([number, *peer.calls.failed(error)]))
                 elif not quick.finish(message):
                     peer.finish(message)
-            except Exception:                # noqa: BLE001 - as in NodeServer: the others are served on
+            except Exception:                # noqa: BLE001 - as in NodeServer: keep serving the others
                 with suppress(OSError):
                     peer.connection.shutdown(socket.SHUT_RDWR)
 
     def _work(self) -> None:
-        """Each sync is for all that have begun by then."""
+        """Each sync covers all commits that have begun by then."""
         is_last = False
         while not is_last:
             group = self._groups.get()
@@ -127,11 +127,11 @@ class Changes:
                 self._finish(group)
 
     def _finish(self, begun: list[Begun]) -> None:
-        """From any thread."""
+        """Any thread may call this."""
         error: dict[str, Any] | None = None
         try:
             finish_commits(self._engine, *begun[-1][0], len(begun))
-        except Exception as failure:         # noqa: BLE001 - the clients get it; changes to come need this thread
+        except Exception as failure:         # noqa: BLE001 - the clients get it, and this thread must survive
             error = described(failure)
         for _, (quick, peer, number, message) in begun:
             if error is not None:
@@ -140,10 +140,10 @@ class Changes:
                 peer.finish(message)
 
     def close(self) -> None:
-        """When all that has begun is on disk."""
+        """Returns when all begun commits are on disk."""
         if self._thread is not None:
             self._groups.put([])
             self._thread.join()
-        if self._replica is not None:                        # who still waits asks again, whoever leads then
+        if self._replica is not None:                        # waiting clients retry with the next leader
             self._replica.tell_outcomes(-1)
             os.close(self.woken)

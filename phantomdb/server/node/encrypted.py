@@ -1,4 +1,4 @@
-"""Connections that speak TLS, as PyMongo's clients do: for the loop they are sockets that never wait."""
+"""TLS connections, as PyMongo's clients use them. To the loop they look like non-blocking sockets."""
 from __future__ import annotations
 
 import socket
@@ -8,13 +8,13 @@ from typing import Any, Self
 
 
 def encrypted(connection: socket.socket, tls: ssl.SSLContext) -> socket.socket:
-    """In place of the given one, which is not to be used any more. The handshake is a part of the first reads."""
+    """Wrap the connection, which must not be used directly afterwards. The handshake happens during the first reads."""
     tls.sslsocket_class = EncryptedSocket
     return tls.wrap_socket(connection, server_side=True, do_handshake_on_connect=False)
 
 
 class EncryptedSocket(ssl.SSLSocket):
-    """For all threads, which OpenSSL leaves to us."""
+    """Locks around each call, because OpenSSL's connections are not thread-safe."""
 
     _mutex: threading.Lock
 
@@ -24,18 +24,18 @@ class EncryptedSocket(ssl.SSLSocket):
         return connection
 
     def recv(self, size: int = 1024, flags: int = 0) -> bytes:
-        """BlockingIOError: nothing has come, or no whole record of it."""
+        """Raises BlockingIOError if no complete record has arrived."""
         with self._mutex:
             try:
                 data = super().recv(size, flags)
-                while waiting := self.pending():             # the system knows nothing of this, and would not wake us
+                while waiting := self.pending():             # epoll does not see OpenSSL's buffer
                     data += super().recv(waiting, flags)
             except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
                 raise BlockingIOError from None
         return data
 
     def send(self, data: Any, flags: int = 0) -> int:
-        """How much of it; the rest has to come next, as it is. BlockingIOError."""
+        """Return how much was sent; the next call must pass the rest unchanged. Raises BlockingIOError."""
         with self._mutex:
             try:
                 return super().send(data, flags)

@@ -1,8 +1,8 @@
-"""Files of a client: what it sends for COPY and import, and what it fetches of COPY and export.
+"""A client's files: uploads for COPY and import, downloads for COPY and export.
 
     upload, upload, ... --> a temporary file --> copy, import          copy, export --> a temporary file --> download
 
-Most formats are read more than once, or from their end, so nothing begins before a file is whole.
+Most formats are read more than once, or from their end, so work begins only when a file is complete.
 """
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
 
 FILES_MAX = 10                           # of one connection at a time
-DOWNLOADED_BYTES_MAX = 256 << 20         # at a time, as of a message that is sent here
+DOWNLOADED_BYTES_MAX = 256 << 20         # per call, like the limit of a client's message
 Answer = tuple[Any, ...]
 
 
 class FileCalls:
-    """Those of one connection."""
+    """The file calls of one connection."""
 
     def __init__(self) -> None:
         self._files: dict[int, IO[bytes]] = {}
@@ -58,7 +58,7 @@ class FileCalls:
 
     @contextlib.contextmanager
     def _uploaded(self, number: int) -> Iterator[IO[bytes]]:
-        """From its beginning; it is gone afterwards."""
+        """Yields an uploaded file from its beginning, and deletes it afterwards."""
         with self._file(number) as file:
             del self._files[number]
             file.seek(0)
@@ -66,7 +66,7 @@ class FileCalls:
 
     @contextlib.contextmanager
     def _written(self) -> Iterator[tuple[int, IO[bytes]]]:
-        """One to be downloaded, unless an error is raised."""
+        """Yields a new file for a download; an error deletes it."""
         number, file = self._new_file()
         try:
             yield number, file
@@ -78,7 +78,7 @@ class FileCalls:
     # ---------------------------------------------------------------- calls
 
     def call_upload(self, number: int | None, data: bytes) -> Answer:
-        """Adds to a file; to a new one without a number."""
+        """Append to a file; without a number, to a new one."""
         if number is None:
             self.session.require(Role.WRITER, "send files")
             number, file = self._new_file()
@@ -88,7 +88,7 @@ class FileCalls:
         return "done", number
 
     def call_download(self, number: int, size: int) -> Answer:
-        """The next bytes; fewer than asked for are the last."""
+        """The next bytes; fewer than `size` means the end."""
         if type(size) is not int or not 0 < size <= DOWNLOADED_BYTES_MAX:
             raise InvalidArgument(f"a download has 1 to {DOWNLOADED_BYTES_MAX} bytes at a time")
         data = self._file(number).read(size)
@@ -105,7 +105,7 @@ class FileCalls:
             return "done", self._copied(text, parameters, key, file), download
 
     def _copied(self, text: str, parameters: Any, key: int | str | None, file: IO[bytes]) -> int:
-        """`key`: of the file among the parameters; None: behind them, as STDIN or STDOUT."""
+        """`key` is the file's place among the parameters; None puts it last, as STDIN or STDOUT."""
         if key is not None:
             parameters[key] = file
         elif isinstance(parameters, dict):
@@ -116,8 +116,8 @@ class FileCalls:
         return count
 
     def call_import(self, number: int, job: dict[str, Any]) -> Answer:
-        """As `phantomdb import`: ("done", rows, refused rows, the statement that made the table, its name, what was
-        guessed, the first rows of a trial)"""
+        """Like `phantomdb import`: ("done", rows, refused rows, the statement that created the table, its name, what
+        was guessed, the first rows of a dry run)"""
         from phantomdb.core.query.transfer.importing import Import, Importer, Quiet
         from phantomdb.core.query.transfer.names import Name
         from phantomdb.core.query.transfer.source import Form

@@ -1,7 +1,7 @@
-"""Who is at the other end of a connection, and what that one may do.
+"""Authentication for the node port: who is connected, and with which role.
 
-A Unix socket is asked for its user (loop.py). Over TCP it is the key that tells, as over HTTP; without any key, the
-programs of this machine may do everything. Other machines need a key, and an encrypted connection.
+A Unix socket reports its user (loop.py). Over TCP the key decides, as over HTTP; while there are no keys, programs on
+this machine may do everything. Other machines need a key and an encrypted connection.
 """
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def secret_of(file: Path) -> bytes:
-    """The secret key of a server, which is made when there is none. CorruptionError, OSError."""
+    """The server's secret key, created if there is none. Raises CorruptionError or OSError."""
     from phantomdb.client import curve
     if not file.exists():
         fresh = file.with_name(f"{file.name}.{os.getpid()}.tmp")
@@ -36,12 +36,12 @@ def secret_of(file: Path) -> bytes:
     try:
         return curve.read(file.read_text("ascii").strip())
     except (InvalidArgument, UnicodeError):
-        raise CorruptionError("this is no key of a server; remove the file, and there will be a new one, which clients "
-                              "have to be told", path=str(file)) from None
+        raise CorruptionError("this is not a server's key; remove the file to get a new one, and give its public key "
+                              "to the clients", path=str(file)) from None
 
 
 def public_of(secret: bytes) -> str:
-    """What clients have to know of it, as it stands in their URLs."""
+    """The public key, as clients write it in their URLs."""
     from phantomdb.client import curve
     return curve.written(curve.public_key(secret))
 
@@ -53,22 +53,23 @@ CHECKED_MAX = 100                        # keys that wait to be checked, each wi
 
 
 class Gate:
-    """Of one server, for all threads. `secret`: its key for encrypted connections; without one there are none."""
+    """Thread-safe. `secret` is the server's key for encrypted connections; without it there are none."""
 
     def __init__(self, keys: KeyRing | None, secret: bytes | None = None) -> None:
         self._keys, self._secret = keys, secret
         self._mutex = threading.Lock()                       # guards the keys
-        self.generation = 0                                  # of the keys; as look() has found them
-        self._checking = threading.Lock()                    # one at a time: guesses cost an attacker's time, not ours
+        self.generation = 0                                  # increases when look() finds changed keys
+        self._checking = threading.Lock()                    # one check at a time limits what guessing costs us
         self._waiting = threading.Semaphore(CHECKED_MAX)
 
-    def mechanism(self, wanted: bytes, *, is_far: bool) -> bytes:
-        """The one to speak with a client: if it is not the one it wants, it has to go. Unauthorized: there is none."""
+    def mechanism(self, requested: bytes, *, is_far: bool) -> bytes:
+        """The mechanism to use with a client; one that requested another is turned away. Raises Unauthorized if there
+        is none."""
         if self._secret is None:
             if is_far:
                 raise Unauthorized
             return b"NULL"
-        return b"CURVE" if is_far or wanted == b"CURVE" else b"NULL"
+        return b"CURVE" if is_far or requested == b"CURVE" else b"NULL"
 
     def handshake(self) -> curve.Server:
         from phantomdb.client import curve
@@ -76,11 +77,11 @@ class Gate:
         return curve.Server(self._secret)
 
     def let_in(self, key: str, *, is_far: bool = False) -> tuple[str, Role, bool]:
-        """A name, its role, and whether it came by a key, which is to be checked again with each call. Unauthorized."""
+        """(name, role, whether it came by a key, which each call must check again). Raises Unauthorized."""
         keys = self._keys
         if keys is None:
             if is_far:
-                raise Unauthorized("this server is for the programs of its machine")
+                raise Unauthorized("this server only serves programs on its own machine")
             return "local", Role.ADMIN, False
         with self._mutex:
             if keys.is_empty:
@@ -90,15 +91,15 @@ class Gate:
             entry, candidate = keys.remembered(key), keys.candidate(key)
         if entry is None:
             if candidate is None or not self._is_right(keys, key, candidate):
-                raise Unauthorized("this is no key, or one that was removed" if key else None)
+                raise Unauthorized("the key is not valid, or was removed" if key else None)
             with self._mutex:
                 keys.remember(key, entry := candidate)
         return entry.name, Role[entry.role.upper()], True
 
     def _is_right(self, keys: KeyRing, key: str, candidate: Key) -> bool:
-        """ConnectionLost: so many are checked that all threads would wait for it in the end."""
+        """Raises ConnectionLost if so many checks are waiting that they could occupy all threads."""
         if not self._waiting.acquire(blocking=False):
-            raise ConnectionLost("too many clients come with new keys at this moment: connect again")
+            raise ConnectionLost("too many new keys are waiting to be checked: connect again")
         try:
             with self._checking:
                 return keys.check(key, candidate)
@@ -106,13 +107,13 @@ class Gate:
             self._waiting.release()
 
     def look(self) -> None:
-        """Whether there are other keys now: then all who are here are to be looked at anew."""
+        """Check whether the keys have changed; if so, every connection is checked again."""
         if self._keys is not None:
             with self._mutex:
                 self.generation += self._keys.have_changed()
 
     def knows(self, key: str | None) -> bool:
-        """Whether who was let in, by a key or None, would still be."""
+        """Whether a client that was admitted with this key, or without one, would still be admitted."""
         if self._keys is None:
             return True
         with self._mutex:

@@ -1,10 +1,10 @@
-"""One thread reads what all connections send, and answers at once what takes no time; other calls have threads.
+"""One thread reads from all connections and answers quick calls itself; other calls run in a pool.
 
     epoll --> frames --> a call --> known and quick: run and answered here        (a read by key, mostly)
                                 '-> any other: a thread of the pool, which answers and takes the connection's next call
 
-A connection has one call running; those behind it wait in their order, except for one that cancels. What it sends first
-tells which protocol it speaks: ours, or MongoDB's.
+A connection runs one call at a time; later calls wait in order, except for "cancel". A connection's first bytes tell
+which protocol it speaks: ours or MongoDB's.
 """
 from __future__ import annotations
 
@@ -42,29 +42,29 @@ if TYPE_CHECKING:
     from phantomdb.server.node.sending import Sender
     from phantomdb.server.node.wire_peer import WirePeer
 
-STRANGER_BYTES_MAX = 1 << 16             # of a message of one who has not said hello
-STRANGER_S = 10.0                        # in which one has to say it
-STRANGERS_MAX = 1000                     # at a time; then the one who has been silent for the longest has to go
-SENT_BYTES = 1 << 20                     # at a time, as far as the system allows it
+STRANGER_BYTES_MAX = 1 << 16             # of a message before hello
+STRANGER_S = 10.0                        # the time to say hello
+STRANGERS_MAX = 1000                     # connections before hello; beyond that the oldest is closed
+SENT_BYTES = 1 << 20                     # the send buffer, as far as the system allows
 THREADS_MAX = 1000                       # each may wait for a lock that another one holds
-FIRST_CLIENT_S = 10.0                    # in which whoever has started the server connects to it
-REST_S = 0.5                             # between looks whether files are left for another connection
+FIRST_CLIENT_S = 10.0                    # for the program that started the server to connect
+REST_S = 0.5                             # between attempts to accept when file descriptors have run out
 _EXHAUSTED = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 log = logging.getLogger("phantomdb.server")
 _TLS_HELLO = b"\x16\x03"
-_FAR = ("to other machines MongoDB's protocol is spoken encrypted: phantomdb serve --certificate, and tls=true in the "
+_FAR = ("MongoDB's protocol needs TLS for other machines: phantomdb serve --certificate, and tls=true in the "
         "client's URL")
 _CREDENTIALS = struct.Struct("3i")
 
 
 class NodeServer:
-    """Serves an open database on sockets that listen. `keys`: of those who may use it; without any, the user of this
-    machine may. `secret`: of encrypted connections, without which other machines are not let in; `tls`: the same for
-    clients of MongoDB's protocol."""
+    """Serves an open database on listening sockets. `keys` are the API keys; while there are none, local users are
+    admitted. `secret` is the key for encrypted connections, which other machines need; `tls` is the same for clients of
+    MongoDB's protocol."""
 
     def __init__(self, database: Database, listeners: Sequence[socket.socket], keys: KeyRing | None = None,
                  secret: bytes | None = None, home: Home | None = None, tls: ssl.SSLContext | None = None) -> None:
-        self.home = home                                     # of a server that may be one of several
+        self.home = home                                     # set if the server may join a cluster
         self._tls = tls
         self.database, self.gate, self.sessions = database, Gate(keys, secret), Sessions(database)
         self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-call")
@@ -72,14 +72,14 @@ class NodeServer:
         self._listeners = {listener.fileno(): listener for listener in listeners}
         self._peers: dict[int, Peer | WirePeer | WireRelay | _Newcomer] = {}
         self._mutex = threading.Lock()                       # guards the strangers
-        self._strangers: dict[int, float] = {}               # who has not said hello: until when, the oldest first
+        self._strangers: dict[int, float] = {}               # deadline for each pending hello, oldest first
         self._waker, self._woken = socket.socketpair()
         self.changes = Changes(database.store.engine, database.store.replica)
         self._thread: threading.Thread | None = None
         self._is_closing = False
         self._has_served = False
-        self._rests_until_s = 0.0                            # no connections are taken; 0: they are
-        self.empty_since: float | None = time.monotonic()    # the last connection was closed; None: there are some
+        self._rests_until_s = 0.0                            # no connections are accepted until then; 0: they are
+        self.empty_since: float | None = time.monotonic()    # when the last connection closed; None: some are open
         for number, listener in self._listeners.items():
             listener.setblocking(False)
             self._epoll.register(number, select.EPOLLIN)
@@ -88,7 +88,7 @@ class NodeServer:
             self._epoll.register(self.changes.woken, select.EPOLLIN)
 
     def is_current(self) -> bool:
-        """Whether what is read now and here is up to date, for sure."""
+        """Whether a local read is certain to be up to date."""
         replica = self.database.store.replica
         return replica is None or replica.strict_ts() != 0
 
@@ -97,8 +97,8 @@ class NodeServer:
         self._thread.start()
 
     def run(self, linger_s: float | None = None) -> None:
-        """Until close(); with `linger_s`, until so long after the last client has left, or none has come at all."""
-        hurry(True)                                          # one client's data on the disk would keep all waiting
+        """Run until close(); with `linger_s`, until there has been no client for that long."""
+        hurry(True)                                          # one client's disk read would stall all others
         try:
             self._run(linger_s)
         finally:
@@ -130,7 +130,7 @@ class NodeServer:
             self.changes.hand_over(events)
 
     def _dismiss(self) -> float | None:
-        """Ends the connections of strangers whose time is over; how long the next one still has."""
+        """Drop the strangers whose time is over; return how long the next one has left."""
         while True:
             with self._mutex:
                 number, until = next(iter(self._strangers.items()), (0, None))
@@ -143,18 +143,18 @@ class NodeServer:
             self._drop(self._peers[number])
 
     def admit(self, peer: Sender) -> None:
-        """From any thread: the client has said who it is."""
+        """Called from any thread once the client has identified itself."""
         with self._mutex:
             self._strangers.pop(peer.connection.fileno(), None)
 
     def stop(self) -> None:
-        """Ends run(); from any thread, or the handler of a signal."""
+        """End run(). Any thread or a signal handler may call this."""
         self._is_closing = True
         with contextlib.suppress(OSError):
             self._waker.send(b"x")
 
     def close(self) -> None:
-        """Ends all connections: what runs is interrupted, open transactions are rolled back."""
+        """Close all connections: running calls are interrupted, open transactions rolled back."""
         self.stop()
         if self._thread is not None:
             self._thread.join()
@@ -171,9 +171,9 @@ class NodeServer:
         try:
             connection, _ = listener.accept()
         except OSError as error:
-            if error.errno in _EXHAUSTED:                    # else it is gone again
+            if error.errno in _EXHAUSTED:                    # otherwise the client has already left
                 log.warning("connection", extra={"facts": {"error": error.strerror, "connections": len(self._peers)}})
-                self._listen(False)                          # asking again and again would be all that this thread does
+                self._listen(False)                          # or this thread would spin on accept()
             return
         is_local, is_far = connection.family == socket.AF_UNIX, False
         if is_local:
@@ -187,7 +187,7 @@ class NodeServer:
             try:
                 is_far = gate.is_far(connection)
                 ask_whether_alive(connection)
-            except OSError:                                  # gone again
+            except OSError:                                  # the client has already left
                 connection.close()
                 return
         connection.setblocking(False)
@@ -198,7 +198,7 @@ class NodeServer:
         self._epoll.register(connection.fileno(), select.EPOLLIN)
 
     def _listen(self, wants: bool) -> None:
-        """Whether connections are taken; else who wants one waits."""
+        """Start or stop accepting connections; meanwhile clients wait in the backlog."""
         self._rests_until_s = 0.0 if wants else time.monotonic() + REST_S
         for number in self._listeners:
             self._epoll.modify(number, select.EPOLLIN if wants else 0)
@@ -213,11 +213,11 @@ class NodeServer:
                 self._drop(peer)
         except BlockingIOError:
             pass
-        except Exception:                    # noqa: BLE001 - the client is gone, or sends what nobody understands: the
-            self._drop(self._peers.get(number, peer))        # others are served on, whatever it was
+        except Exception:                    # noqa: BLE001 - the client is gone or sent garbage: keep serving others
+            self._drop(self._peers.get(number, peer))
 
     def _meet(self, newcomer: _Newcomer) -> bool:
-        """What it says first; as read()."""
+        """Read a connection's first bytes; returns as read() does."""
         number = newcomer.connection.fileno()
         if self._tls is not None and not newcomer.is_encrypted and (
                 newcomer.connection.recv(2, socket.MSG_PEEK) == _TLS_HELLO):
@@ -225,13 +225,13 @@ class NodeServer:
             newcomer = newcomer._replace(connection=encrypted(newcomer.connection, self._tls), is_encrypted=True)
             self._peers[number] = newcomer
         if data := newcomer.connection.recv(RECEIVED_BYTES):
-            peer = self._peers[number] = self._known(newcomer, data)
+            peer = self._peers[number] = self._peer_for(newcomer, data)
             self._has_served = True
             peer.receive(data)
         return bool(data)
 
-    def _known(self, newcomer: _Newcomer, data: bytes) -> Peer | WirePeer | WireRelay:
-        """By the protocol that it begins to speak."""
+    def _peer_for(self, newcomer: _Newcomer, data: bytes) -> Peer | WirePeer | WireRelay:
+        """The peer for the protocol that these first bytes belong to."""
         connection, is_trusted, is_far, is_encrypted = newcomer
         if is_greeting(data) and not is_encrypted:
             return Peer(self, connection, Frames(STRANGER_BYTES_MAX), is_trusted=is_trusted, is_far=is_far)
@@ -246,13 +246,13 @@ class NodeServer:
         return WirePeer(self, connection, is_trusted=is_trusted, is_far=is_far)
 
     def wants_to_write(self, peer: Sender, wants: bool) -> None:
-        """From any thread: whether flush() is to be called as soon as the client has taken what was sent."""
+        """Set whether flush() is called when the socket becomes writable. Any thread may call this."""
         with contextlib.suppress(OSError, ValueError):
             self._epoll.modify(peer.connection.fileno(), (0 if peer.is_paused else select.EPOLLIN) | (
                 select.EPOLLOUT if wants else 0))
 
     def wants_to_read(self, peer: Sender, wants: bool) -> None:
-        """From any thread: whether receive() is to be called; else what the client sends waits with it."""
+        """Set whether the connection is read; if not, the client is held back. Any thread may call this."""
         peer.is_paused = not wants
         self.wants_to_write(peer, peer.has_unsent)
 

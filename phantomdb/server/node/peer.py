@@ -1,6 +1,6 @@
 """One connection: frames to calls, calls to answers.
 
-Its session is rolled back and its locks are free as soon as the client is gone, however it went.
+As soon as the client is gone, for whatever reason, its session is rolled back and its locks are released.
 """
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ if TYPE_CHECKING:
 
 MESSAGE_BYTES_MAX = 256 << 20
 WAITING_MAX = 10_000                     # calls that a client may send without waiting for answers
-WAITING_BYTES = 64 << 20                 # of such calls; then nothing more is read from it until half of them have run
+WAITING_BYTES = 64 << 20                 # of such calls; beyond it reading pauses until half of them have run
 
 
 class Peer(Sender):
-    """Of the loop's thread, except for what says otherwise."""
+    """Methods are for the loop's thread unless they say otherwise."""
 
     def __init__(self, server: NodeServer, connection: socket.socket, received: Frames, *, is_trusted: bool,
                  is_far: bool = False) -> None:
@@ -44,19 +44,19 @@ class Peer(Sender):
             self.quick.strict_ts = replica.strict_ts
         self._handshake: curve.Server | None = None          # of an encrypted connection
         self._channel: curve.Channel | None = None
-        self._sealing = threading.Lock()                     # what is sealed first is sent first
+        self._sealing = threading.Lock()                     # messages must be sent in the order they were sealed
         self.calls = Calls(server, self, is_trusted=is_trusted, is_far=is_far)
         self._running: Any = None                            # number of the call that a thread works on
-        self._cancelled: list[Any] = []                      # numbers of such as wait
-        self._sizes: deque[int] = deque()                    # of those that wait, and their sum
+        self._cancelled: list[Any] = []                      # numbers of waiting calls that were cancelled
+        self._sizes: deque[int] = deque()                    # sizes of the waiting calls, and their sum
         self._waiting_bytes = 0
-        self._is_stalled = False                             # busy with waiting for the client to read
+        self._is_stalled = False                             # waiting for the client to read its answers
         self.send_bytes(frames.greeting(is_server=True)[:frames.VERSION_BYTES])     # ZeroMQ's own library waits for it
 
     # ---------------------------------------------------------------- reading
 
     def read(self) -> bool:
-        """Also answers what is known and takes no time."""
+        """Also answers quick calls."""
         count = self.quick.serve()
         if count is None:
             return True
@@ -67,7 +67,7 @@ class Peer(Sender):
         return count > 0
 
     def receive(self, data: bytes) -> None:
-        """CorruptionError, LimitExceeded: the connection is to be closed."""
+        """After CorruptionError or LimitExceeded the connection must be closed."""
         self._frames.feed(data)
         if not self._is_greeted:
             greeting = self._frames.take(frames.GREETING_BYTES)
@@ -86,7 +86,7 @@ class Peer(Sender):
             self.send_bytes(answers)
 
     def _is_answered(self, body: bytes) -> bool:
-        """Whether this call of an encrypted connection is known."""
+        """Answer a call of an encrypted connection by the quick path; return whether that was possible."""
         with self._mutex:
             answer = self.quick.answered(body) if self.quick.may_answer else None
         if answer:
@@ -94,11 +94,11 @@ class Peer(Sender):
         return answer is not None
 
     def _greet(self, mechanism: bytes) -> None:
-        """CorruptionError: it is not welcome here. The client has been told which one is."""
-        wanted = self._server.gate.mechanism(mechanism, is_far=self._is_far)
-        self.send_bytes(frames.greeting(wanted, is_server=True)[frames.VERSION_BYTES:])
-        if wanted != mechanism:
-            raise CorruptionError(f"the mechanism {wanted.decode()} is spoken here")
+        """Raises CorruptionError if this mechanism is not accepted, after telling the client which one is."""
+        accepted = self._server.gate.mechanism(mechanism, is_far=self._is_far)
+        self.send_bytes(frames.greeting(accepted, is_server=True)[frames.VERSION_BYTES:])
+        if accepted != mechanism:
+            raise CorruptionError(f"this server requires the mechanism {accepted.decode()}")
         self._is_greeted = True
         if mechanism == b"NULL":
             self.send_bytes(frames.ready(b"ROUTER"))
@@ -106,7 +106,7 @@ class Peer(Sender):
             self._handshake = self._server.gate.handshake()
 
     def _decrypted(self, handshake: curve.Server, body: bytes) -> tuple[bool, bytes]:
-        """As frames have it. CorruptionError."""
+        """(is_command, body), as Frames gives it. Raises CorruptionError."""
         if self._channel is None:
             try:
                 self.send_bytes(handshake.answer(body))
@@ -129,7 +129,7 @@ class Peer(Sender):
         return frames.message(message) if self._channel is None else self._channel.sealed(message)
 
     def admit(self) -> None:
-        """From any thread: the client has said who it is, and may send more."""
+        """Called from any thread once the client has identified itself; it may now send larger messages."""
         self._frames.limit = MESSAGE_BYTES_MAX
         self._server.admit(self)
 
@@ -168,7 +168,7 @@ class Peer(Sender):
             self.calls.interrupt()
 
     def _next(self) -> list[Any] | None:
-        """Under the mutex: a call that has waited, and begins. None: first the client has to read."""
+        """Under the mutex: begin the next waiting call and return it. None: the client has to read first."""
         self._is_stalled = len(self._unsent) > UNREAD_BYTES
         if self._is_stalled:
             return None
@@ -189,13 +189,13 @@ class Peer(Sender):
             self._server.pool.submit(self._work, call)
 
     def written(self, answer: list[Any]) -> bytes:
-        """For finish()."""
+        """Encode an answer for finish()."""
         message = self._message(answer)
         return frames.message(message) if self._channel is None else message
 
     def finish(self, message: bytes) -> None:
-        """From any thread: the answer to a change that has begun, which nothing could interrupt any more; as
-        QuickChanges writes it."""
+        """Send the answer to a begun commit, which can no longer be interrupted, encoded as QuickChanges does. Any
+        thread may call this."""
         quick, call, is_gone = self.quick, None, False
         with self._sealing, self._mutex:
             is_last = not self._waiting or self._is_gone
@@ -210,7 +210,7 @@ class Peer(Sender):
             self._server.pool.submit(self.calls.close)
 
     def _work(self, first: list[Any]) -> None:
-        """In a thread of the pool: this call and those that have come meanwhile."""
+        """In a thread of the pool: run this call and those that arrive meanwhile."""
         call: list[Any] | None = first
         is_gone = False
         while call is not None:
@@ -235,7 +235,7 @@ class Peer(Sender):
     def _message(answer: list[Any]) -> bytes:
         try:
             data = packed(answer)
-        except Exception as error:           # noqa: BLE001 - the client waits for one, and others' answers behind it
+        except Exception as error:           # noqa: BLE001 - the client must get an answer, and later ones wait for it
             data = packed([answer[0], "error", described(error)])
         return data
 

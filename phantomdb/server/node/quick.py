@@ -1,10 +1,10 @@
-"""What the loop's thread does itself, since it takes no time: it answers at once, or when the disk has the commit.
+"""The quick path: calls that the loop's thread runs itself. It answers at once, or when the commit is on disk.
 
     a statement that has run before    a row or a few, also in a transaction; a change
     other calls                        a document by its _id, a key; the beginning and end of transactions
 
-A thread of the pool costs several times as much as any of these. Whatever is not certain to be quick, has to read a
-file or ends in an error is left to one: each function here then gives None or raises, and nothing has happened.
+Handing a call to the pool costs several times as much as any of these. A call that may be slow, has to read a file or
+ends in an error is left to the pool: the function here then returns None or raises, and nothing has happened.
 """
 from __future__ import annotations
 
@@ -32,39 +32,39 @@ _CONTROL = frozenset(("BEGIN", "COMMIT", "ROLLBACK"))
 
 
 class QuickCalls:
-    """Of one connection."""
+    """The quick path of one connection."""
 
     def __init__(self, calls: Calls, peer: Peer, changes: Changes) -> None:
         self._calls = calls
         self._answers: QuickAnswers = peer.quick
         self._changes = QuickChanges(calls.database.store.engine, self._answers, codec, peer, changes.begun, KV_PREFIX,
-                                   RECEIPTS_PREFIX)
-        self._session: Any = None                            # whose receipts it leaves
-        self._scope: Any = None                              # of the session, in which statements are known
+                                     RECEIPTS_PREFIX)
+        self._session: Any = None                            # the Receipts that quick changes write to
+        self._scope: Any = None                              # the scope in which the statements were learned
         self._answers.calls = {
             "documents": self._documents, "kv": self._changes.key_value, "begin": self._begin, "commit": self._commit,
             "rollback": self._rollback, "mark": self._mark}
 
     def settle(self) -> None:
-        """After a call: how the next may be answered, if it is known."""
+        """After a call, update the state that decides how the next may be answered."""
         calls, answers = self._calls, self._answers
         session, inner = calls.session, calls.inner
-        if self._scope is not session.scope:                 # the texts mean something else
+        if self._scope is not session.scope:                 # the same texts may now mean something else
             self._scope = session.scope
             answers.forget()
         if calls.receipts is not None and calls.receipts is not self._session:
             self._session = calls.receipts
-            self._changes.leave_receipts(*calls.receipts.place)
+            self._changes.leave_receipts(*calls.receipts.session_state)
         self._changes.may_write = session.may_write
         answers.state, answers.welcomed = calls.state, calls.welcomed
         answers.is_inside = inner is not None or session.rows is not None
         transaction = calls.transaction or (session.rows and session.rows.transaction)
         answers.is_ready = session.only_executor is None and (
             inner is None or (inner.scope == session.scope and inner.only_executor is None)) and not (
-            transaction and transaction.is_holding)          # its statements wait for others
+            transaction and transaction.is_holding)          # its statements may wait for locks
 
     def learn(self, number: int, text: str, parameters: list[Any]) -> None:
-        """After a statement has run: the next time it may take no thread."""
+        """Register a statement that has run, so that next time it may take the quick path."""
         fast: FastStatement | None = self._calls.sql.known(text, parameters)
         classes = None if fast is None or fast.is_exact else tuple(map(type, parameters))
         if type(fast) is FastRead:
@@ -118,11 +118,11 @@ class QuickCalls:
 
     def _documents(self, _number: Any, collection: Any, method: str, arguments: list[Any], named: dict[str, Any]
                    ) -> Answer | None:
-        known = self._calls.collections.get(collection)
-        if self._answers.is_inside or method != "find_one" or known is None or named or len(arguments) != 1 or (
+        cached = self._calls.collections.get(collection)
+        if self._answers.is_inside or method != "find_one" or cached is None or named or len(arguments) != 1 or (
                 type(arguments[0]) is not dict):
             return None
-        document = known._runner.find_by_id(arguments[0])
+        document = cached._runner.find_by_id(arguments[0])
         return None if document is STALE else ("done", document)
 
     def _begin(self, _number: Any, isolation: str = "serializable", turn: int | None = None, holds: bool = False
@@ -131,7 +131,7 @@ class QuickCalls:
             lambda: self._calls.call_begin(isolation))
 
     def _commit(self, _number: Any) -> Answer | None:
-        """Of a transaction that has changed nothing."""
+        """Commits only a transaction that has changed nothing."""
         return None if self._has_changed() else self._settled(self._calls.call_commit)
 
     def _rollback(self, _number: Any) -> Answer | None:

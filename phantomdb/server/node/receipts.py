@@ -1,12 +1,12 @@
-"""Calls that take effect once, however often a client has to send them.
+"""Receipts make a call take effect once, however often a client has to send it.
 
     call 7 of session S --> its transaction: rows, and the receipt  r|S -> [7, when, answer]      one commit
 
-A receipt is there if, and only if, what the call did is there, also after kill -9. A client whose connection was lost
-comes again with the same session, and sends again what it has no answer to: a call with a receipt is answered by it.
+A receipt exists if and only if the call's writes do, even after kill -9. A client whose connection was lost reconnects
+with the same session and resends its unanswered calls; a call that has a receipt is answered from it.
 
-    put off      most calls make one transaction; it is committed when the answer is known, with the answer
-    as it comes  a call that makes several, or begins or ends one itself, leaves receipts without an answer
+    deferred     most calls make one transaction; it is committed once the answer is known, together with it
+    immediate    a call that makes several, or begins or ends one itself, leaves receipts without an answer
 """
 from __future__ import annotations
 
@@ -38,26 +38,26 @@ Answer = tuple[Any, ...]
 
 PREFIX = 0x72                            # b"r", of their keys in the store
 SESSION_BYTES = 16
-WINDOW_MAX = 100                         # calls that a client may have sent without an answer, and repeat
+WINDOW_MAX = 100                         # unanswered calls that a client may have to repeat
 ANSWER_BYTES_MAX = 1 << 16               # a longer one is not kept
 KEPT_S = 24 * 3600
-SWEEP_S = 3600                           # between looks for old ones
+SWEEP_S = 3600                           # between removals of old receipts
 SWEPT = 1000                             # rows in one transaction
-RETRY_TIMEOUT_S = 10.0                   # as of a statement alone
-_REST = {"rows": 6, "documents": 2}      # where an answer has the number of what is left
-FENCE_TIMEOUT_S = 30.0                   # for the end of what an earlier connection has begun
+RETRY_TIMEOUT_S = 10.0                   # the same as for a single statement
+_REST = {"rows": 6, "documents": 2}      # where an answer has the number of its remaining pages
+FENCE_TIMEOUT_S = 30.0                   # for the call of an earlier connection to end
 
 
 class Receipts:
-    """Of one session of a client, whose calls run one after the other. It commits for the database's session while a
-    call runs."""
+    """The receipts of one client session, whose calls run one after the other. While a call runs, this object commits
+    for the database's session."""
 
     def __init__(self, database: Database, session: Session, identity: bytes, window: int = 1) -> None:
         if len(identity) != SESSION_BYTES or not 0 < window <= WINDOW_MAX:
             raise InvalidArgument(f"a session is {SESSION_BYTES} bytes, and has a window of 1 to {WINDOW_MAX} calls")
         self._database, self._session, self._identity, self._window = database, session, identity, window
         keys = KeySpace(database.store.engine, PREFIX)
-        self._kept: dict[int, Answer | None] = {
+        self._answers: dict[int, Answer | None] = {
             number: answer if answer is None else tuple(answer)
             for slot in range(window) if (row := keys.get(self._key(slot))) is not None
             for number, _, answer in [unpacked(row)]}
@@ -70,10 +70,10 @@ class Receipts:
         return self._identity + bytes((number % self._window,))
 
     def run(self, number: int, work: Callable[[], Answer], failed: Callable[[BaseException], Answer]) -> Answer:
-        """The answer of a call, now or before; `failed` makes one of an error. All errors of `work`, if nothing of it
-        is committed. AnswerLost: it is done, but nobody knows its answer any more."""
-        if number in self._kept:
-            return _repeated(self._kept.pop(number))
+        """Run a call, or return its stored answer; `failed` turns an error into an answer. Raises the errors of `work`
+        if nothing was committed, and AnswerLost if the call was done but its answer is not stored."""
+        if number in self._answers:
+            return _repeated(self._answers.pop(number))
         tries = Tries(RETRY_TIMEOUT_S)
         self._number, self._session.commits = number, self
         try:
@@ -95,7 +95,7 @@ class Receipts:
         except BaseException as error:
             if self._pending is None:
                 raise
-            answer = failed(error)                           # with effects all the same: some writes of several
+            answer = failed(error)                           # some of its writes took effect all the same
         if self._pending is not None:
             try:
                 data = packed(answer)
@@ -106,7 +106,7 @@ class Receipts:
         return answer
 
     def _commit(self, answer: bytes | None) -> None:
-        """What was put off. RetryableConflict: the call may run again."""
+        """Commit the deferred transaction. After RetryableConflict the call may run again."""
         transaction, self._pending = self._pending, None
         assert transaction is not None
         try:
@@ -126,9 +126,9 @@ class Receipts:
         TransactionKeySpace(_core(transaction), PREFIX).put(self._key(self._number), b"\x93" + head[1:] + answer)
 
     @property
-    def place(self) -> tuple[bytes, int, dict[int, Answer | None]]:
-        """For QuickChanges, which leaves receipts of its own."""
-        return self._identity, self._window, self._kept
+    def session_state(self) -> tuple[bytes, int, dict[int, Answer | None]]:
+        """For QuickChanges, which writes receipts itself."""
+        return self._identity, self._window, self._answers
 
     # ---------------------------------------------------------------- for the session
 
@@ -139,7 +139,7 @@ class Receipts:
 
     def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool,
              answer: Answer | None = None) -> bool:
-        """`answer`: where it is known already."""
+        """Pass `answer` if it is already known."""
         if not _core(transaction).write_count:
             return False
         if is_all and not self._is_split:
@@ -151,8 +151,8 @@ class Receipts:
 
 
 class TokenReceipt:
-    """Of a transaction that several requests make, by its token: whether it was committed, for who has lost the
-    answer."""
+    """The receipt of an HTTP transaction, by its token. It tells a client that lost the answer whether the commit
+    happened."""
 
     def __init__(self, token: str) -> None:
         self._key = hashlib.sha256(token.encode()).digest()[:SESSION_BYTES] + b"\0"
@@ -165,22 +165,22 @@ class TokenReceipt:
 
     def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool,
              answer: Answer | None = None) -> bool:
-        """Before it is committed. False: whoever calls commits it."""
+        """Called before the commit. Returns False, so the caller commits."""
         if _core(transaction).write_count:
             TransactionKeySpace(_core(transaction), PREFIX).put(self._key, packed([0, int(time.time()), None]))
         return False
 
 
 def _repeated(answer: Answer | None) -> Answer:
-    """Without the numbers that it gave to things of the earlier connection: what is left of the rows, the statement.
-    AnswerLost: without what is left it is none."""
+    """A stored answer without the numbers that belonged to the earlier connection, those of the remaining pages and of
+    the statement. Raises AnswerLost if there were remaining pages."""
     if answer is None or (answer[0] in ("rows", "documents") and answer[_REST[answer[0]]] is not None):
         raise AnswerLost
     return (*answer[:8], 0, None) if answer[0] == "rows" else answer
 
 
 def _head(row: bytes) -> tuple[int, int]:
-    """The number of the call, and when it was, without the answer, which may need PyMongo to be read."""
+    """The call's number and time, without decoding the answer, which may need PyMongo."""
     reader = msgpack.Unpacker()
     reader.feed(row)
     reader.read_array_header()
@@ -201,34 +201,34 @@ class Holder(Protocol):
 
 
 class Sessions:
-    """Which connection has which session. One that comes again ends the connection it had before, and what that one
-    had begun, so that nothing is done behind its back."""
+    """Which connection holds which session. A session that reconnects first ends its earlier connection and waits for
+    that one's call, so that nothing is committed behind its back."""
 
     def __init__(self, database: Database) -> None:
         self._database = database
         self._mutex = threading.Lock()
-        self._held: dict[bytes, tuple[Holder, threading.Lock]] = {}      # and a lock that is free when it has ended
-        self._next_sweep_s = 0.0                             # the first one is soon: small servers do not live for long
+        self._holders: dict[bytes, tuple[Holder, threading.Lock]] = {}   # the lock is released when it leaves
+        self._next_sweep_s = 0.0                             # sweep soon, since a shared folder's server is short-lived
 
     def enter(self, identity: bytes, holder: Holder) -> None:
-        """PhantomError: what an earlier connection has begun does not end."""
+        """Raises PhantomError if the call of an earlier connection does not end."""
         ended = threading.Lock()
         ended.acquire()
         while True:
             with self._mutex:
-                before = self._held.get(identity)
+                before = self._holders.get(identity)
                 if before is None:
-                    self._held[identity] = holder, ended
+                    self._holders[identity] = holder, ended
                     return
             self._end(*before)
 
     def leave(self, identity: bytes, holder: Holder) -> None:
-        """When nothing of it runs any more."""
+        """Called when none of the connection's calls runs any more."""
         with self._mutex:
-            held = self._held.get(identity)
-            if held is not None and held[0] is holder:
-                del self._held[identity]
-                held[1].release()
+            entry = self._holders.get(identity)
+            if entry is not None and entry[0] is holder:
+                del self._holders[identity]
+                entry[1].release()
 
     @staticmethod
     def _end(holder: Holder, ended: threading.Lock) -> None:
@@ -239,19 +239,20 @@ class Sessions:
         ended.release()                                      # others may wait for the same
 
     def outcome(self, identity: bytes, number: int, asking: Holder) -> int | None:
-        """When a call was committed; None: it was not, and will never be. AnswerLost: later ones have come since."""
+        """The commit timestamp of a call; None if it was not committed and never will be. Raises AnswerLost if later
+        calls have overwritten its receipt."""
         with self._mutex:
-            before = self._held.get(identity)
+            before = self._holders.get(identity)
         if before is not None and before[0] is not asking:
             self._end(*before)
         keys, latest = KeySpace(self._database.store.engine, PREFIX), 0
         for key, row in keys.scan(identity, identity + b"\xff"):
-            known, _ = _head(row)
-            if known == number:
+            call, _ = _head(row)
+            if call == number:
                 return self._committed(keys, key)
-            latest = max(latest, known)
+            latest = max(latest, call)
         if latest > number:
-            raise AnswerLost("whether it was done is not known any more: later calls of its session have come")
+            raise AnswerLost("the outcome is no longer known: later calls of its session have replaced it")
         return None
 
     def _committed(self, keys: KeySpace, key: bytes) -> int:

@@ -1,4 +1,4 @@
-"""What a connection sends, and is sent: at once as far as it goes, the rest when the client has taken that."""
+"""A connection's output: sent at once as far as the socket takes it, and the rest when the client has read."""
 from __future__ import annotations
 
 import contextlib
@@ -11,19 +11,19 @@ if TYPE_CHECKING:
     from phantomdb.server.node.loop import NodeServer
 
 RECEIVED_BYTES = 1 << 16                 # at a time
-UNREAD_BYTES = 16 << 20                  # of answers; then no call of a client begins until it has read half of them
+UNREAD_BYTES = 16 << 20                  # of answers; beyond it no call begins until the client has read half
 UNSENT_BYTES_MAX = 1 << 30               # answers that a client may leave unread
 
 
 class Sender:
-    """For all threads."""
+    """Thread-safe."""
 
     def __init__(self, server: NodeServer, connection: socket.socket) -> None:
         self._server, self.connection = server, connection
         self._mutex = threading.Lock()                       # guards what is below
         self._unsent = bytearray()
         self._is_gone = False
-        self.is_paused = False                               # nothing is read: NodeServer.wants_to_read()
+        self.is_paused = False                               # reading is paused: NodeServer.wants_to_read()
 
     @property
     def has_unsent(self) -> bool:
@@ -33,7 +33,7 @@ class Sender:
         raise NotImplementedError
 
     def read(self) -> bool:
-        """What has come; False: the client is gone. BlockingIOError; errors of receive()."""
+        """Read what has arrived; False if the client is gone. Raises BlockingIOError and the errors of receive()."""
         data = self.connection.recv(RECEIVED_BYTES)
         if data:
             self.receive(data)
@@ -65,5 +65,6 @@ class Sender:
         with self._mutex:
             sent = self.connection.send(self._unsent) if self._unsent else 0
             del self._unsent[:sent]
-            if not self._unsent:                             # still under the mutex: else another thread may put more
-                self._server.wants_to_write(self, False)     # in between, which nobody would send
+            if not self._unsent:
+                # Still under the mutex, or another thread could add data in between that would never be sent.
+                self._server.wants_to_write(self, False)

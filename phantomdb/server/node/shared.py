@@ -31,7 +31,7 @@ def main() -> None:
         try:
             database = stack.enter_context(Database(folder, Options()))
             listener = stack.enter_context(listening(path))
-        except BaseException as error:       # noqa: BLE001 - it is for who started this process
+        except BaseException as error:       # noqa: BLE001 - reported to the program that started this process
             import msgspec
             _say(msgspec.json.encode(described(error)))
             return
@@ -46,24 +46,24 @@ def main() -> None:
 
 @contextlib.contextmanager
 def to_be_found(path: str) -> Iterator[None]:
-    """The socket is there until the end of it, so that nobody comes when the server closes."""
+    """Removes the socket file at the end, so that no client connects while the server closes."""
     own = os.stat(path).st_ino
     try:
         yield
     finally:
         with contextlib.suppress(FileNotFoundError):
-            if os.stat(path).st_ino == own:                  # else the folder was removed, and made anew
+            if os.stat(path).st_ino == own:                  # otherwise the folder was removed and recreated
                 os.unlink(path)
 
 
 def listening(path: str) -> socket.socket:
-    """For whoever has the database's lock. StorageError: not every file system has sockets."""
+    """The caller must hold the database's lock. Raises StorageError, since not every file system supports sockets."""
     from phantomdb.client.folder import short
     from phantomdb.core.errors import StorageError
     listener = socket.socket(socket.AF_UNIX)
     try:
         with contextlib.suppress(FileNotFoundError):
-            os.unlink(path)                                  # of a server that was killed: the lock is ours
+            os.unlink(path)                                  # left by a killed server: we hold the lock
         before = os.umask(0o077)                             # other users are not let in
         try:
             with short(path) as name:
@@ -74,20 +74,20 @@ def listening(path: str) -> socket.socket:
     except OSError as error:
         listener.close()
         if error.errno == errno.EROFS:
-            raise StorageError("nobody can write to this disk, so there is nothing to share: any number of programs "
+            raise StorageError("this disk is read-only, so there is nothing to share: any number of programs "
                                "may phantomdb.open() it", path=path, errno=error.errno) from None
-        raise StorageError("cannot make the socket by which programs share a folder; phantomdb serve --node-port needs "
-                           f"none ({error.strerror})", path=path, errno=error.errno) from None
+        raise StorageError("cannot create the socket by which programs share a folder; phantomdb serve --node-port "
+                           f"works without it ({error.strerror})", path=path, errno=error.errno) from None
     return listener
 
 
 def _say(line: bytes) -> None:
-    """And lets go of the terminal."""
+    """Write the line, then detach from the terminal."""
     os.write(1, line + b"\n")
     nothing = os.open(os.devnull, os.O_RDWR)
     for number in (0, 1, 2):
         os.dup2(nothing, number)
 
 
-if __name__ == "__main__" and not os.fork():                 # so that who starts it has nobody to wait for in the end
+if __name__ == "__main__" and not os.fork():                 # fork, so that the starter has no child to wait for
     main()

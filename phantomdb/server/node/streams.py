@@ -1,4 +1,4 @@
-"""Subscriptions of a connection as things to be asked for, one after the other (phantomdb/client/streams.py)."""
+"""A connection's subscriptions, whose items the client pulls one by one (phantomdb/client/streams.py)."""
 from __future__ import annotations
 
 import threading
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
     from phantomdb.core.tables.changes import RowBatch
 
-LOOK_S = 1.0                             # after which a watch sees that it was closed
+LOOK_S = 1.0                             # how soon a watch notices that it was closed
 
 
 class Stream:
@@ -27,13 +27,13 @@ class Stream:
         self.is_over: Callable[[], bool] = lambda: False
 
     def item(self, timeout_s: float) -> tuple[Any, bool]:
-        """(the next thing or None, whether it was the last)"""
+        """(the next item or None, whether the stream has ended)"""
         item = self._next(timeout_s)
         return None if item is None else self._write(item), self.is_over()
 
 
 def opened(database: Database, session: Session, kind: str, arguments: tuple[Any, ...]) -> Stream:
-    """All errors of the subscription; InvalidArgument."""
+    """Raises InvalidArgument and the errors of the subscription."""
     if kind == "live":
         query = session.frontend("sql").live(*arguments)
         stream = Stream(query.next, query.close, _live_update,
@@ -57,7 +57,8 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
 
 
 def _watched(database: Database, since: int | None) -> Stream:
-    """The raw feed has no wait that can be ended, so each item is looked for anew, behind the one before."""
+    """The raw feed's wait cannot be interrupted, so each item is read by a new watch that starts after the previous
+    item."""
     token = database.timestamp if since is None else since
     closed = threading.Event()
 
@@ -74,7 +75,7 @@ def _watched(database: Database, since: int | None) -> Stream:
                 break
         return None
 
-    next(database.watch(token, timeout_s=0.0), None)         # FeedLost now, not later
+    next(database.watch(token, timeout_s=0.0), None)         # raise FeedLost now rather than later
     return Stream(next_item, closed.set, lambda batch: [batch.timestamp, [list(change) for change in batch.changes]])
 
 

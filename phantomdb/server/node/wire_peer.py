@@ -20,28 +20,28 @@ if TYPE_CHECKING:
     from phantomdb.server.node.loop import NodeServer
 
 Document = dict[str, Any]
-WAITING_BYTES = 1 << 20                  # that are taken from a client while a call of it runs
-STRANGER_BYTES_MAX = 1 << 16             # of a message of one who has not said who it is
+WAITING_BYTES = 1 << 20                  # buffered from a client while its call runs
+STRANGER_BYTES_MAX = 1 << 16             # of a message before the client has logged in
 
 
 class WirePeer(Sender):
-    """Of the loop's thread, except for what says otherwise."""
+    """Methods are for the loop's thread unless they say otherwise."""
 
     def __init__(self, server: NodeServer, connection: socket.socket, *, is_trusted: bool,
                  is_far: bool = False) -> None:
         super().__init__(server, connection)
         self._is_trusted, self._is_far = is_trusted, is_far
-        self._key: str | None = None                         # with which the client came
+        self._key: str | None = None                         # the client's API key
         self._sessions: list[Session] = []
         # The mutex guards what is below, too.
         self._received = bytearray()
         self._is_busy = False
-        self._is_stalled = False                             # busy with waiting for the client to read
+        self._is_stalled = False                             # waiting for the client to read its answers
         self._unanswered = 0                                 # bytes that have come since the last answer
-        self._protocol: DocumentConnection | None = None     # once something has come
+        self._protocol: DocumentConnection | None = None     # created with the first message
 
     def _login(self, key: str | None) -> Session:
-        """In a thread of the pool. Unauthorized."""
+        """Runs in a thread of the pool. Raises Unauthorized."""
         name, role = "local", Role.ADMIN
         if not self._is_trusted:
             name, role, by_key = self._server.gate.let_in(key or "", is_far=self._is_far)
@@ -52,9 +52,10 @@ class WirePeer(Sender):
 
     def _once(self, session: Session, name: bytes, number: int, work: Callable[[], Document],
               failed: Callable[[BaseException], Document]) -> Document:
-        """What this change answers, now or before. `name`: of the client's session, which counts its changes."""
+        """Run a retryable write, or return its stored answer. `name` identifies the client's session, which numbers its
+        writes."""
         identity, sessions = blake2b(name, digest_size=SESSION_BYTES).digest(), self._server.sessions
-        sessions.enter(identity, self)                       # an earlier connection may still be at it
+        sessions.enter(identity, self)                       # an earlier connection may still be running it
         try:
             answer: Document = Receipts(self._server.database, session, identity).run(
                 number, lambda: ("done", work()), lambda error: ("done", failed(error)))[1]
@@ -65,7 +66,7 @@ class WirePeer(Sender):
         return answer
 
     def read(self) -> bool:
-        """Also answers what is known and takes no time."""
+        """Also answers quick commands."""
         data = self.connection.recv(RECEIVED_BYTES)
         with self._mutex:
             may_answer = (self._sessions and not self._is_busy and not self._unsent and self._is_welcome
@@ -87,7 +88,7 @@ class WirePeer(Sender):
             self._unanswered += len(data)
             if self._unanswered > STRANGER_BYTES_MAX and not (
                     self._is_trusted or self._sessions or self._server.gate.knows(None)):
-                raise LimitExceeded(f"a first message may have {STRANGER_BYTES_MAX} bytes")
+                raise LimitExceeded(f"a first message may have at most {STRANGER_BYTES_MAX} bytes")
             if self._is_busy:
                 if len(self._received) > WAITING_BYTES and not self.is_paused:
                     self._server.wants_to_read(self, False)
@@ -96,7 +97,7 @@ class WirePeer(Sender):
         self._server.pool.submit(self._work)
 
     def _work(self) -> None:
-        """In a thread of the pool: answers what has come until it is done, or the client has to read first."""
+        """In a thread of the pool: answer the received messages until none is left or the client has to read first."""
         protocol = self._protocol
         if protocol is None:                                 # here, as PyMongo takes long to load the first time
             from phantomdb.frontends.document.wire.connection import DocumentConnection
@@ -117,8 +118,8 @@ class WirePeer(Sender):
                 return
 
     def _next(self, protocol: DocumentConnection, answer: bytes) -> bytes | None:
-        """Sends an answer. What has come meanwhile; None: there is nothing to do. Then the next message may be here
-        before this returns."""
+        """Send an answer, and return the bytes received meanwhile. None means there is nothing to do; the next message
+        may then arrive before this returns."""
         with self._mutex:
             if answer:
                 self._put(answer)
@@ -146,7 +147,7 @@ class WirePeer(Sender):
         with self._mutex:
             self._is_busy, is_gone = False, self._is_gone
             if not is_gone:
-                with contextlib.suppress(OSError):           # the client was faster
+                with contextlib.suppress(OSError):           # the client has already closed
                     self.connection.shutdown(2)              # the loop notices
         if is_gone:
             self._end()

@@ -1,6 +1,6 @@
-"""A client of MongoDB's protocol at a node that does not lead: what it sends goes to the leader, and answers come back.
+"""Forwards a client of MongoDB's protocol from a follower to the leader.
 
-Only between nodes of one machine, which talk in clear.
+Only between nodes of one machine, whose traffic is not encrypted.
 """
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class WireRelay(Sender):
-    """`leader`: its host:port. A thread of the pool has both connections until one of them ends."""
+    """`leader` is its host:port. A thread of the pool copies between the two connections until one of them ends."""
 
     def __init__(self, server: NodeServer, connection: socket.socket, leader: str) -> None:
         super().__init__(server, connection)
@@ -25,13 +25,13 @@ class WireRelay(Sender):
         self._leader: socket.socket | None = None            # guarded by the mutex
 
     def receive(self, data: bytes) -> None:
-        """What the client has said first, by which it was known."""
+        """Receives only the client's first bytes, by which its protocol was recognised."""
         self._server.wants_to_read(self, False)
-        self._server.admit(self)                             # the leader looks who it is
+        self._server.admit(self)                             # the leader authenticates it
         self._server.pool.submit(self._copy, data)
 
     def read(self) -> bool:
-        """The thread has ended, else the loop would not hear of it."""
+        """The loop only gets an event after the thread has ended."""
         return False
 
     def _copy(self, data: bytes) -> None:
@@ -62,7 +62,7 @@ class WireRelay(Sender):
             self._end()
 
     def _end(self) -> None:
-        """The loop hears of it, and calls leave()."""
+        """The loop notices the shutdown and calls leave()."""
         for one in (self.connection, self._leader):
             if one is not None:
                 with suppress(OSError):
