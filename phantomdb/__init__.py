@@ -7,7 +7,7 @@
 """
 from __future__ import annotations
 
-TYPE_CHECKING = False                # as typing's own, whose import takes longer than all the rest here
+TYPE_CHECKING = False                # replaces typing's, whose import takes longer than all the rest here
 
 if TYPE_CHECKING:
     import os
@@ -32,8 +32,8 @@ _MODULES = {"AsyncMongoClient": "client.mongo", "Database": "core.database", "Mo
 
 
 def open(path: str | os.PathLike[str], **options: Any) -> Database:
-    """Opens the database in the folder `path`, making it if there is none. ":memory:" is a new one without files, which
-    is gone when it is closed.
+    """Opens the database in the folder `path`, creating it if there is none. ":memory:" is a new database without
+    files, which is gone when it is closed.
 
     Options are those of `phantomdb.Options`; the most used: `durability` ("commit", "interval", "none"),
     `memtable_bytes`, `block_cache_bytes`, `partitions`, `retention_s`. Raises DatabaseLocked when another process
@@ -46,11 +46,11 @@ def open(path: str | os.PathLike[str], **options: Any) -> Database:
 
 
 def connect(target: str | os.PathLike[str], *, key: str = "") -> RemoteDatabase:
-    """A database that any number of programs use at a time, by the API of open().
+    """A database that any number of programs use at a time, with the API of open().
 
     `target` is a folder (the first program starts a small server for it, which ends a minute after the last has left)
     or the address of a server: phantomdb://[KEY@]host[:port][/name]. Raises DatabaseLocked when a program has opened
-    the folder for itself, ConnectionLost when nobody answers.
+    the folder exclusively, ConnectionLost when no server answers.
     """
     from phantomdb.client.database import connect as connected
     return connected(target, key=key)

@@ -1,4 +1,4 @@
-"""asyncio: databases that several programs use, and subscriptions of one that is open here.
+"""asyncio: shared databases, and subscriptions of an embedded one.
 
     async with phantomdb.aio.connect("shop") as db:                    # client/awaited.py
         await db.sql("SELECT 1")
@@ -6,8 +6,8 @@
     async for update in phantomdb.aio.each(db.live("SELECT * FROM item WHERE price > ?", (5,))):
         ...
 
-A subscription wakes the event loop when there is something; reading it is a worker thread's work, so the loop never
-waits for the database.
+A subscription wakes the event loop when it has an item. A worker thread reads it, so the loop never waits for the
+database.
 """
 from __future__ import annotations
 
@@ -35,19 +35,19 @@ def connect(target: str | os.PathLike[str], *, key: str = "") -> AsyncDatabase:
 
 
 class Readers:
-    """Threads that read for many subscriptions of one event loop. A change may concern thousands, and their query is
-    run once: so a thread takes for one after the other, and the loop is called once for many. `workers`: None for those
-    of the loop; `count` of them are used."""
+    """Threads that read for many subscriptions of one event loop. A change may concern thousands, whose query runs only
+    once, so a thread serves them one after the other and wakes the loop once for many. `workers` None means the loop's
+    default executor; `count` of its threads are used."""
 
     def __init__(self, workers: Executor | None = None, count: int = 1) -> None:
         self._workers, self._count = workers, count
         self._working = 0
         self._waiting: deque[tuple[Subscription[Any], asyncio.Future[Any]]] = deque()
-        self._told: deque[Callable[[], object]] = deque()
-        self._is_called = False                              # the loop, which has not listened yet
+        self._callbacks: deque[Callable[[], object]] = deque()
+        self._is_called = False                              # the loop has been woken, and has not run them yet
 
     def take(self, subscription: Subscription[T]) -> asyncio.Future[T | None]:
-        """In the event loop: what the subscription has, once a thread has taken it."""
+        """Called in the event loop: a future for the subscription's next item, which a thread fetches."""
         loop = asyncio.get_running_loop()
         future: asyncio.Future[T | None] = loop.create_future()
         self._waiting.append((subscription, future))
@@ -55,17 +55,17 @@ class Readers:
         return future
 
     def tell(self, loop: asyncio.AbstractEventLoop, call: Callable[[], object]) -> None:
-        """From any thread: the loop calls it soon."""
-        self._told.append(call)
+        """Have the loop run the callback soon. Any thread may call this."""
+        self._callbacks.append(call)
         if not self._is_called:
             self._is_called = True
             with contextlib.suppress(RuntimeError):          # the loop has ended
                 loop.call_soon_threadsafe(self._listen)
 
     def _listen(self) -> None:
-        self._is_called = False                              # first: who tells from here on may not have been heard
-        while self._told:
-            self._told.popleft()()
+        self._is_called = False                              # first, so that a later tell() wakes the loop again
+        while self._callbacks:
+            self._callbacks.popleft()()
 
     def _start(self, loop: asyncio.AbstractEventLoop) -> None:
         if self._waiting and self._working < self._count:
@@ -73,7 +73,7 @@ class Readers:
             loop.run_in_executor(self._workers, self._work, loop)
 
     def _work(self, loop: asyncio.AbstractEventLoop) -> None:
-        """In a thread, as long as anybody waits."""
+        """Runs in a thread until no subscription is waiting."""
         while True:
             try:
                 subscription, future = self._waiting.popleft()
@@ -82,16 +82,16 @@ class Readers:
                 return
             try:
                 self.tell(loop, partial(_settle, future, subscription._take()))
-            except Exception as error:                       # noqa: BLE001 - whoever waits gets it
+            except Exception as error:                       # noqa: BLE001 - the waiting task gets it
                 self.tell(loop, partial(_settle, future, error=error))
 
     def _rest(self, loop: asyncio.AbstractEventLoop) -> None:
         self._working -= 1
-        self._start(loop)                                    # somebody may have come meanwhile
+        self._start(loop)                                    # more may have been queued meanwhile
 
 
 def _settle(waiting: asyncio.Future[Any], result: Any = None, error: Exception | None = None) -> None:
-    if waiting.done():                                       # given up
+    if waiting.done():                                       # cancelled
         return
     if error is None:
         waiting.set_result(result)
@@ -100,15 +100,15 @@ def _settle(waiting: asyncio.Future[Any], result: Any = None, error: Exception |
 
 
 async def each(subscription: Subscription[T], readers: Readers | None = None) -> AsyncGenerator[T, None]:
-    """What a subscription gives, as it comes; closes it at the end."""
-    if not hasattr(subscription, "_take"):                    # of phantomdb.connect()
+    """Yields a subscription's items as they come, and closes it at the end."""
+    if not hasattr(subscription, "_take"):                   # it comes from phantomdb.connect()
         from phantomdb.client.awaited import each as each_of
         async for item in each_of(lambda: subscription):
             yield item
         return
     loop, readers = asyncio.get_running_loop(), readers or Readers()
     ready = asyncio.Event()
-    ready.set()                                              # there may be something from the beginning
+    ready.set()                                              # the first item may be ready already
     subscription._on_ready = partial(readers.tell, loop, ready.set)
     try:
         while not subscription.is_closed:

@@ -5,7 +5,7 @@
         cursor.execute("INSERT INTO item VALUES (?, ?)", (1, "a"))
 
 A connection is a session. Unless `autocommit`, its first statement begins a transaction, which commit() or rollback()
-ends; BEGIN and COMMIT as texts do the same. Connections to one path share one open database in the process: the last
+ends; BEGIN and COMMIT statements do the same. Connections to one path share one open database in the process: the last
 one closes it.
 
 Rows are tuples of the Python types in core/values.py; a type in `description` is one of its Types, which compares equal
@@ -51,7 +51,7 @@ __all__ = [
     "apilevel", "connect", "paramstyle", "threadsafety"]
 
 apilevel = "2.0"
-threadsafety = 1                         # threads may share the module, and a connection only one after the other
+threadsafety = 1                         # threads may share the module, but must take turns on a connection
 paramstyle = "qmark"                     # numeric ($1, :1) and named (:name) are understood as well
 
 T = TypeVar("T")
@@ -111,10 +111,10 @@ def TimestampFromTicks(ticks: float) -> datetime.datetime:  # noqa: N802
 def connect(database: str | os.PathLike[str] | Database, *, autocommit: bool = False,
             isolation: str = "serializable", name: str = "main", shared: bool = False, **options: Any
             ) -> Connection:
-    """Opens a connection to the database in a folder, with the options of phantomdb.open(), or to one that is open.
-    `isolation`: as SQL has it, "read committed" say (docs/transactions.md). `name`: which of the databases in it
+    """Opens a connection to the database in a folder, with the options of phantomdb.open(), or to an open database.
+    `isolation` is a level of SQL, such as "read committed" (docs/transactions.md). `name` picks one of its databases
     (CREATE DATABASE). Connections to one path share its options. ":memory:" is a database without files for one
-    connection, ":memory:a name" for all that give the name: it is gone when they are closed.
+    connection; ":memory:a name" is shared by all connections that give the name, and gone when they are closed.
 
     phantomdb://host:8643/name, or `shared` with a folder, is a database that other programs use, too (docs/clients.md).
     """
@@ -129,7 +129,7 @@ def connect(database: str | os.PathLike[str] | Database, *, autocommit: bool = F
     path = os.fspath(database)
     if shared or "://" in path:
         if options:
-            raise InterfaceError("options are those of the server's process")
+            raise InterfaceError("options cannot be given for a shared database: its server sets them")
         from phantomdb.client.dbapi import SharedConnection
         return SharedConnection(path, autocommit, level, name)
     try:
@@ -151,8 +151,8 @@ class Connection(Resource):
     DataError, OperationalError, IntegrityError = DataError, OperationalError, IntegrityError
     InternalError, ProgrammingError, NotSupportedError = InternalError, ProgrammingError, NotSupportedError
 
-    _history: History | None = None      # of the transaction, where conflicts are repeated
-    _is_collected = False                # closed as garbage
+    _history: History | None = None      # the transaction's statements, after repeat_conflicts()
+    _is_collected = False                # closed by the garbage collector
 
     def __init__(self, database: Database, autocommit: bool, isolation: Isolation, name: str, *,
                  owns_database: bool = True) -> None:
@@ -190,7 +190,7 @@ class Connection(Resource):
 
     @property
     def closed(self) -> bool:
-        """Whether the connection is closed, or its database: it closes itself when Python ends."""
+        """Whether the connection or its database is closed; the database closes itself when Python exits."""
         return self._database is None or self._database.store.is_closed
 
     @property
@@ -200,7 +200,7 @@ class Connection(Resource):
 
     @property
     def notices(self) -> list[str]:
-        """What the last statement remarked."""
+        """The notices of the last statement."""
         return list(self._sql.notices)
 
     def cursor(self) -> Cursor:
@@ -226,8 +226,8 @@ class Connection(Resource):
         return Cursor(self).executemany(operation, rows)
 
     def commit(self) -> None:
-        """Without a transaction it does nothing. OperationalError with sqlstate 40001: another transaction changed what
-        this one read; it was rolled back, and may be run again."""
+        """Does nothing without a transaction. Raises OperationalError with sqlstate 40001 if another transaction
+        changed what this one read; it was rolled back, and may be run again."""
         self._check()
         if self._session.in_transaction:
             try:
@@ -237,7 +237,7 @@ class Connection(Resource):
 
     def rollback(self) -> None:
         """Without a transaction it does nothing."""
-        if self._is_collected:                               # with others, which clean up now
+        if self._is_collected:                               # collected together with objects that now clean up
             return
         self._check()
         try:
@@ -246,8 +246,8 @@ class Connection(Resource):
             raise translated(error) from error
 
     def read(self, function: Callable[[Session, RowTransaction], T]) -> T:
-        """Calls `function` as execute() runs a query. What it is given is not for programs, but for what this package
-        builds on connections."""
+        """Calls `function` the way execute() runs a query. Its arguments are internal: this is for the package's own
+        layers above connections, not for programs."""
         self._check()
         try:
             if not self._autocommit and not self._session.in_transaction:
@@ -259,7 +259,7 @@ class Connection(Resource):
             raise translated(error) from error
 
     def interrupt(self) -> None:
-        """From any thread: ends the query that runs, if it is one over whole tables. Short ones run to their end."""
+        """Ends the running query if it scans whole tables; short queries run to their end. Any thread may call this."""
         self._session.interrupt()
 
     def close(self) -> None:
@@ -296,8 +296,8 @@ class Connection(Resource):
             self._history.clear()
 
     def repeat_conflicts(self) -> None:
-        """From now on a transaction that met a conflict is run again by itself, if each of its statements gives then
-        what it gave before. Else the conflict is raised, as without this."""
+        """From now on a transaction that meets a conflict is replayed automatically, provided that each of its
+        statements returns what it returned before. Otherwise the conflict is raised as usual."""
         from phantomdb.dbapi_repetition import History
         self._history = History(self._session)
 
@@ -321,7 +321,7 @@ class Connection(Resource):
 # -------------------------------------------------------------------- cursors
 
 class _Encoded:
-    """A file of text, as one of bytes."""
+    """Presents a text file as a binary one."""
 
     def __init__(self, file: io.TextIOBase) -> None:
         self._file, self._decoder = file, codecs.getincrementaldecoder("utf-8")()
@@ -337,7 +337,7 @@ class _Encoded:
 lead(Connection, CONNECTION)
 
 
-class Cursor(Struct, eq=False, weakref=True):      # a Struct is made in less time than other objects
+class Cursor(Struct, eq=False, weakref=True):      # a Struct is faster to create than other objects
     """Made by Connection.cursor(). Runs one statement at a time."""
 
     connection: Connection
@@ -345,7 +345,7 @@ class Cursor(Struct, eq=False, weakref=True):      # a Struct is made in less ti
     _is_closed: bool = False
     rowcount: int = -1
     arraysize: int = 1
-    lastrowid: ClassVar[None] = None     # rows have keys of any type: RETURNING tells them
+    lastrowid: ClassVar[None] = None     # keys may have any type: use RETURNING
 
     @property
     def description(self) -> list[tuple[str, Type, None, None, int | None, int | None, None]] | None:
@@ -357,7 +357,7 @@ class Cursor(Struct, eq=False, weakref=True):      # a Struct is made in less ti
                 for name, type_ in zip(result.names, result.types, strict=True)]
 
     def execute(self, operation: str, parameters: Parameters = ()) -> Cursor:
-        """Runs a statement; gives the cursor itself. The errors of PEP 249."""
+        """Runs a statement and returns the cursor. Raises the errors of PEP 249."""
         if self._is_closed or self.connection._database is None:
             self._refuse()
         self._result, self.rowcount = None, -1
@@ -382,8 +382,8 @@ class Cursor(Struct, eq=False, weakref=True):      # a Struct is made in less ti
         return self
 
     def copy_expert(self, sql: str, file: IO[bytes] | io.TextIOBase, size: int = 0) -> None:
-        """COPY ... FROM STDIN or TO STDOUT with an open file, of bytes or of text. As in psycopg2, whose recipes for
-        loading many rows use it; `size` has no effect."""
+        """COPY ... FROM STDIN or TO STDOUT with an open binary or text file, as in psycopg2's recipes for bulk loading.
+        `size` has no effect."""
         self.execute(sql, [_Encoded(file) if isinstance(file, io.TextIOBase) else file])
 
     def _rows(self) -> Result:
@@ -436,7 +436,7 @@ class Cursor(Struct, eq=False, weakref=True):      # a Struct is made in less ti
         """Does nothing, as PEP 249 allows."""
 
     def callproc(self, name: str, parameters: Sequence[Any] = ()) -> NoReturn:
-        """NotSupportedError: there are no stored procedures."""
+        """Raises NotSupportedError: there are no stored procedures."""
         raise NotSupportedError("there are no stored procedures")
 
     def nextset(self) -> None:

@@ -10,7 +10,7 @@
         ProgrammingError     21, 26, 3D, 3F, 42, 44, P0   the statement is wrong; RAISE
         OperationalError     all others        conflicts, timeouts, memory, disk
 
-Ours stays as `__cause__`; `sqlstate` is PostgreSQL's code of five characters. Programs written for psycopg find
+Our error stays as `__cause__`; `sqlstate` is PostgreSQL's code of five characters. Programs written for psycopg find
 `diag.constraint_name` and the like, and `pgcode`.
 """
 from __future__ import annotations
@@ -19,11 +19,11 @@ from phantomdb.core import errors as core
 
 
 class Warning(Exception):  # noqa: A001  (its name in PEP 249)
-    """Never raised: Connection.notices has what a statement remarks."""
+    """Never raised: Connection.notices has a statement's notices."""
 
 
 class Diagnostics:
-    """What psycopg says of an error as `error.diag`; what is not known is None."""
+    """psycopg's `error.diag`; unknown fields are None."""
 
     severity = "ERROR"
     message_hint = schema_name = datatype_name = context = None
@@ -40,7 +40,8 @@ class Diagnostics:
 
 
 class Error(Exception):
-    """Base of all errors. `sqlstate` is None where the database has not been asked; `pgcode`, as psycopg2 calls it."""
+    """Base of all errors. `sqlstate`, which psycopg2 calls `pgcode`, is None if the error did not come from the
+    database."""
 
     sqlstate: str | None = None
 
@@ -74,7 +75,7 @@ class IntegrityError(DatabaseError):
 
 
 class InternalError(DatabaseError):
-    """The state is not one in which this can be done."""
+    """The current state does not allow this."""
 
 
 class ProgrammingError(DatabaseError):
@@ -82,7 +83,7 @@ class ProgrammingError(DatabaseError):
 
 
 class NotSupportedError(DatabaseError):
-    """The database does not have this."""
+    """The database does not support this."""
 
 
 _BY_STATE: dict[str, type[DatabaseError]] = {
@@ -91,7 +92,7 @@ _BY_STATE: dict[str, type[DatabaseError]] = {
     "3F": ProgrammingError, "42": ProgrammingError, "44": ProgrammingError, "P0": ProgrammingError,
     "XX": InternalError}
 
-# Of errors of the storage, most special first.
+# The codes of storage errors, most specific first.
 _STATES: tuple[tuple[type[core.PhantomError], str], ...] = (
     (core.RetryableConflict, "40001"), (core.OutOfMemory, "53200"), (core.DiskFull, "53100"),
     (core.LimitExceeded, "54000"), (core.InvalidArgument, "22023"), (core.DatabaseClosed, "08003"),
@@ -109,7 +110,7 @@ def sqlstate_of(error: core.PhantomError) -> str:
 
 
 def translated(error: BaseException) -> Error:
-    """What PEP 249 wants raised for an error of ours, or for a value Python could not convert."""
+    """The PEP 249 exception for an error of ours, or for a value that Python could not convert."""
     if isinstance(error, core.PhantomError):
         state = sqlstate_of(error)
         exception: Error = _BY_STATE.get(state[:2], OperationalError)(str(error))
@@ -122,5 +123,5 @@ def translated(error: BaseException) -> Error:
     return ProgrammingError(str(error))
 
 
-# What a statement may raise that is to be translated.
+# The errors of a statement that are translated.
 TRANSLATED = (core.PhantomError, UnicodeError, OverflowError, TypeError, KeyError)

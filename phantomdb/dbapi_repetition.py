@@ -1,9 +1,9 @@
-"""Transactions that met a conflict, run again without the program: the same statements, as long as each gives what it
-gave before. Then nobody can tell that the transaction did not happen later in the first place: it stays serializable.
-SQLAlchemy's engines use it, since programs written for other databases do not repeat transactions.
+"""Replays a transaction that met a conflict, without the program's help: the same statements run again, as long as each
+returns what it returned before. The transaction then looks as if it had simply happened later, so it stays
+serializable. SQLAlchemy's engines use this, since programs written for other databases do not retry transactions.
 
-What cannot be repeated - definitions, an error inside the transaction, large results - raises the conflict, as it does
-where a result has changed: the program may have decided by it.
+The conflict is raised if a result has changed, because the program may have based a decision on it. It is also raised
+after anything that cannot be replayed: DDL, an error inside the transaction, a large result.
 """
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ _REPEATABLE = ("select", "insert", "update", "delete", "merge", "with", "values"
 
 
 class History:
-    """The statements of one transaction after the other, each with what it gave."""
+    """The statements of the current transaction, each with its result."""
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self._calls: list[tuple[Callable[[], Result | int], Result | int]] | None = []   # None: not to be repeated
+        self._calls: list[tuple[Callable[[], Result | int], Result | int]] | None = []   # None: cannot be replayed
 
     def clear(self) -> None:
         """A transaction begins."""
@@ -39,7 +39,7 @@ class History:
         self._calls = None
 
     def run(self, operation: str, call: Callable[[], T]) -> T:
-        """Calls `call`, which runs a statement. At a conflict all is run again from the beginning."""
+        """Calls `call`, which runs a statement. On a conflict the whole transaction is replayed."""
         try:
             result = call()
         except RetryableConflict as conflict:
@@ -77,7 +77,7 @@ class History:
             self.spoil()
 
     def _again(self, last: Callable[[], T], conflict: RetryableConflict) -> T:
-        """All statements and then `last`. RetryableConflict: one gives something else now, or it took too long."""
+        """Replay all statements, then call `last`. Raises RetryableConflict if a result differs or the time is up."""
         calls: Sequence[tuple[Callable[[], Any], Any]] = self._calls or ()
         tries = Tries(TIMEOUT_S)
         while True:

@@ -3,16 +3,15 @@
     engine = create_engine("phantomdb:///data")              a folder, relative
     engine = create_engine("phantomdb:////var/lib/data?durability=none&memtable_bytes=33554432")
     engine = create_engine("phantomdb:///:memory:")          without files, of this engine alone
-    engine = create_engine("phantomdb://", connect_args={"database": db})       one that phantomdb.open() gave
+    engine = create_engine("phantomdb://", connect_args={"database": db})       one from phantomdb.open()
     engine = create_async_engine("phantomdb:///data")        for asyncio: sqlalchemy_async.py
 
 The query of the URL has the options of phantomdb.open(), and `name` and `isolation` of phantomdb.dbapi.connect().
 The database is closed with the last connection: engine.dispose().
 
-The SQL is PostgreSQL's, and pg_catalog tells about tables as it does there, so SQLAlchemy's own PostgreSQL dialect does
-most of the work. What is here is what differs: the values of the driver, which are Python's own already, transactions,
-and what the database does not have. Constructs of sqlalchemy.dialects.postgresql may be used, with options that begin
-with `postgresql_`.
+The SQL is PostgreSQL's, and so is pg_catalog, so SQLAlchemy's own PostgreSQL dialect does most of the work. This module
+has the differences: the driver's values, which are already Python objects, transactions, and features that the database
+lacks. Constructs of sqlalchemy.dialects.postgresql may be used, with options that begin with `postgresql_`.
 """
 from __future__ import annotations
 
@@ -42,7 +41,7 @@ if TYPE_CHECKING:
 
 __all__ = ["PhantomDialect"]
 
-_DAYS_PER_MONTH = 30                     # as the order of intervals has it, and psycopg
+_DAYS_PER_MONTH = 30                     # as in the ordering of intervals, and in psycopg
 _CONNECTION_STATES = ("08003", "08006")  # SQLSTATE: closed; this process is a fork
 _numbers = itertools.count()              # of databases in memory
 _BOOLEANS = {"true": True, "false": False, "1": True, "0": False, "yes": True, "no": False, "on": True, "off": False}
@@ -51,7 +50,7 @@ _BOOLEANS = {"true": True, "false": False, "1": True, "0": False, "yes": True, "
 # -------------------------------------------------------------------- types
 
 def _json(value: Any) -> Any:
-    """A stored value as json.loads() would give it, so that json.dumps() takes it back: fractions are floats."""
+    """A stored value as json.loads() would return it, so that json.dumps() accepts it: fractions are floats."""
     match value:
         case Decimal():
             return float(value)
@@ -63,7 +62,7 @@ def _json(value: Any) -> Any:
 
 
 def _json_processor(dialect: Any) -> Callable[[Any], Any]:
-    """The driver gives Python objects. A deserializer of the user's is given their text, as json.dumps() has it."""
+    """The driver returns Python objects. A user's deserializer gets them as text from json.dumps()."""
     deserialize = dialect._json_deserializer
     if deserialize is None:
         return _json
@@ -119,7 +118,7 @@ def _array_text(value: Any) -> str:
 
 
 class _Time(types.Time):
-    """One with a zone is a text here."""
+    """A time with a zone arrives as text."""
 
     def result_processor(self, _dialect: Any, _coltype: object) -> Callable[[Any], Any] | None:
         if not self.timezone:
@@ -128,7 +127,7 @@ class _Time(types.Time):
 
 
 class _Array(ARRAY[Any]):
-    """Sent as text with a cast: an empty list, and one with None, do not tell their type."""
+    """Sent as text with a cast, because an empty list, or one with None, does not reveal its type."""
 
     render_bind_cast = True
 
@@ -143,7 +142,7 @@ class _Array(ARRAY[Any]):
         return process
 
     def result_processor(self, dialect: Any, coltype: object) -> Callable[[Any], Any]:
-        """SQLAlchemy's own would take an Interval, which is a tuple, for an array in the array."""
+        """SQLAlchemy's own processor would take an Interval, which is a tuple, for a nested array."""
         convert = self.item_type.dialect_impl(dialect).result_processor(dialect, coltype)
         collect: type[list[Any]] | type[tuple[Any, ...]] = tuple if self.as_tuple else list
 
@@ -158,11 +157,11 @@ class _Array(ARRAY[Any]):
 # -------------------------------------------------------------------- dialect
 
 class PhantomExecutionContext(PGExecutionContext):
-    """Of one statement."""
+    """The context of one statement."""
 
     def get_result_processor(self, type_: Any, name: str, kind: Any) -> Callable[[Any], Any] | None:
-        """Columns whose type SQLAlchemy does not know (of a text, or a function's result) have the values that drivers
-        of PostgreSQL give."""
+        """Columns whose type SQLAlchemy does not know, as in textual SQL or a function's result, get the values that
+        PostgreSQL's drivers return."""
         if isinstance(type_, types.NullType) and isinstance(kind, Type) and (of := _UNTYPED.get(_item(kind).kind)):
             type_ = of if kind.element is None else _Array(of)
         processor: Callable[[Any], Any] | None = super().get_result_processor(type_, name, kind)
@@ -179,25 +178,25 @@ _UNTYPED = {Kind.INTERVAL: _Interval(), Kind.JSON: _Jsonb()}
 class _DefinitionCompiler(PGDDLCompiler):
     def __init__(self, dialect: Any, *arguments: Any, **options: Any) -> None:
         dialect = copy(dialect)
-        dialect.supports_native_enum = False                 # the CHECK of a generic Enum is wanted
+        dialect.supports_native_enum = False                 # so that a generic Enum gets its CHECK
         super().__init__(dialect, *arguments, **options)
 
     def visit_computed_column(self, generated: Any, **_options: Any) -> str:
-        """CompileError: `persisted=False`; what a generated column has is stored."""
+        """Raises CompileError for `persisted=False`: generated columns are always stored."""
         if generated.persisted is False:
-            raise exc.CompileError("computed columns are stored: `persisted` is None or True")
+            raise exc.CompileError("computed columns are stored: `persisted` must be None or True")
         text = self.sql_compiler.process(generated.sqltext, include_table=False, literal_binds=True)
         return f"GENERATED ALWAYS AS ({text}) STORED"
 
 
 class _TypeCompiler(PGTypeCompiler):
-    """Types by the names that they are reflected with: so Alembic finds them unchanged."""
+    """Names types as they are reflected, so that Alembic sees no change."""
 
     def visit_VARCHAR(self, type_: Any, **options: Any) -> str:  # noqa: N802
         return "TEXT" if type_.length is None else str(super().visit_VARCHAR(type_, **options))
 
     def visit_INTERVAL(self, type_: Any, **options: Any) -> str:  # noqa: N802
-        """All have microseconds, so a precision of 6 or more says nothing."""
+        """All intervals have microseconds, so a precision of 6 or more is left out."""
         if type_.precision is not None and type_.precision >= 6:
             type_ = INTERVAL(fields=type_.fields)
         return str(super().visit_INTERVAL(type_, **options))             # type: ignore[no-untyped-call]
@@ -211,9 +210,9 @@ class _TypeCompiler(PGTypeCompiler):
 
 
 class PhantomDialect(ReflectingDialect):
-    """What the entry point group sqlalchemy.dialects names."""
+    """The dialect that is registered in the entry point group sqlalchemy.dialects."""
 
-    name = "phantomdb"                   # that of an engine is "postgresql": see __init__()
+    name = "phantomdb"                   # an instance is named "postgresql": see __init__()
     driver = "phantomdb"
     default_paramstyle = "qmark"
     supports_statement_cache = True
@@ -232,11 +231,11 @@ class PhantomDialect(ReflectingDialect):
                  json_deserializer: Callable[[str], Any] | None = None, **options: Any) -> None:
         super().__init__(json_serializer=json_serializer, json_deserializer=json_deserializer,
                          **options)              # type: ignore[no-untyped-call]
-        # Programs ask an engine for the name of its SQL: Alembic, Great Expectations, @compiles(..., "postgresql"),
-        # with_variant(..., "postgresql"). The name of the class is for those who ask a URL what kind of server it is.
+        # Programs ask an engine which SQL it speaks: Alembic, Great Expectations, @compiles(..., "postgresql"),
+        # with_variant(..., "postgresql"). The class keeps its own name for code that asks a URL for its kind of server.
         self.name = PGDialect.name
         self._memory = f"{MEMORY}{next(_numbers)}"
-        self._keeper: dbapi.Connection | None = None         # so that the database in memory stays
+        self._keeper: dbapi.Connection | None = None         # keeps the in-memory database alive
         self._mutex = threading.Lock()
 
     @classmethod
@@ -256,7 +255,7 @@ class PhantomDialect(ReflectingDialect):
         return dbapi
 
     def create_connect_args(self, url: URL) -> tuple[list[Any], dict[str, Any]]:
-        """ArgumentError: an option that is not there or has a value it cannot have; a key without a host."""
+        """Raises ArgumentError for an unknown option, an invalid value, or a key without a host."""
         from phantomdb.sqlalchemy_shared import address_of
         address, query = address_of(url)
         options = {name: _option(name, value) for name, value in query.items()}
@@ -270,9 +269,9 @@ class PhantomDialect(ReflectingDialect):
         return [], options
 
     def connect(self, *arguments: Any, **options: Any) -> Any:
-        """A database in memory is there for the connections of one engine, until this is disposed of. ArgumentError:
-        neither the URL nor `connect_args` names a database."""
-        options.pop("check_same_thread", None)               # of programs that had SQLite; no thread is refused here
+        """An in-memory database is shared by the connections of one engine until it is disposed of. Raises
+        ArgumentError if neither the URL nor `connect_args` names a database."""
+        options.pop("check_same_thread", None)               # left over from SQLite; any thread is accepted here
         if "database" not in options and not arguments:
             raise exc.ArgumentError("the URL names no database: phantomdb:///folder, or phantomdb:///:memory:")
         if options.get("database") == MEMORY:
@@ -321,7 +320,6 @@ class PhantomDialect(ReflectingDialect):
     def do_begin_twophase(self, _connection: Any, _xid: Any) -> None:
         raise NotImplementedError("there is no two-phase commit")
 
-    # ---- reflection
 
     # ---- connections
 
@@ -338,7 +336,7 @@ class PhantomDialect(ReflectingDialect):
 
 
 def _option(name: str, value: str | Sequence[str]) -> Any:
-    """An option of a URL as what dbapi.connect() takes."""
+    """Converts a URL's option to the type that dbapi.connect() takes."""
     import dataclasses
 
     from phantomdb.core.options import Options
@@ -351,7 +349,7 @@ def _option(name: str, value: str | Sequence[str]) -> Any:
     try:
         return _BOOLEANS[value.lower()] if kind is bool else kind(value)
     except (KeyError, ValueError):
-        raise exc.ArgumentError(f"the option {name!r} is of type {kind.__name__}, not {value!r}") from None
+        raise exc.ArgumentError(f"the option {name!r} must be of type {kind.__name__}, not {value!r}") from None
 
 
 def _set_characteristics(connection: dbapi.Connection, modes: str) -> None:
@@ -362,7 +360,7 @@ def _set_characteristics(connection: dbapi.Connection, modes: str) -> None:
 
 
 def _show(connection: dbapi.Connection, setting: str) -> Any:
-    """Of a connection that is not in a transaction it begins none."""
+    """Reads a setting without leaving a new transaction open."""
     was_in_transaction = connection.in_transaction
     row = connection.execute(f"SHOW {setting}").fetchone()
     if not was_in_transaction:

@@ -1,7 +1,8 @@
 """The SQLAlchemy dialect for asyncio: what create_async_engine("phantomdb:///data") uses.
 
-Each connection has a thread, in which its statements run while the event loop goes on. It is a thread of its own, since
-a statement may wait for a lock that another connection holds: in a pool of threads that one might never get its turn.
+Each connection runs its statements in a thread, so that the event loop is not blocked. It has its own thread because a
+statement may wait for a lock that another connection holds, and in a shared pool that connection might never get a
+thread.
 """
 from __future__ import annotations
 
@@ -33,7 +34,7 @@ class _Thread:
         self._executor = ThreadPoolExecutor(1, "phantomdb-connection")
 
     def run(self, call: Callable[..., T], *arguments: Any, on_cancel: Callable[[], None] | None = None) -> T:
-        """What the call gives. The greenlet that SQLAlchemy runs in waits, the event loop does not."""
+        """The call's result. SQLAlchemy's greenlet waits for it; the event loop does not."""
         waiting = asyncio.get_running_loop().run_in_executor(self._executor, call, *arguments)
         try:
             return await_only(waiting)
@@ -43,14 +44,14 @@ class _Thread:
             raise
 
     def end(self, last: Callable[[], object] | None = None) -> None:
-        """Without waiting; `last` is called when the others are done."""
+        """Shut down without waiting; `last` is called after the pending calls."""
         if last is not None:
             self._executor.submit(last)
         self._executor.shutdown(wait=False)
 
 
 class _Connection(AdaptedConnection):
-    """As a connection of phantomdb.dbapi: SQLAlchemy calls it as if it did not wait."""
+    """Looks like a connection of phantomdb.dbapi, which SQLAlchemy calls synchronously."""
 
     __slots__ = ("_thread",)
     _connection: Any                     # a dbapi.Connection
@@ -87,7 +88,7 @@ class _Connection(AdaptedConnection):
         self._thread.end()
 
     def terminate(self) -> None:
-        """Closes without waiting, also where there is no event loop: the connection was lost, or a call cancelled."""
+        """Closes without waiting, even without an event loop, after the connection was lost or a call cancelled."""
         self._connection.interrupt()
         self._thread.end(self._connection.close)
 
@@ -109,7 +110,7 @@ class _Connection(AdaptedConnection):
 
 
 class _Cursor:
-    """Has the rows of a statement when it has run, so that a result can be read without waiting."""
+    """Buffers a statement's rows, so that its result can be read without waiting."""
 
     def __init__(self, connection: _Connection, cursor: dbapi.Cursor) -> None:
         self._connection, self._cursor = connection, cursor
@@ -165,11 +166,11 @@ class _Cursor:
         """Does nothing, as PEP 249 allows."""
 
     def close(self) -> None:
-        """The rows stay: SQLAlchemy may close a cursor before its result is read."""
+        """Drops the buffered rows."""
         self._rows = deque()
 
     async def _async_soft_close(self) -> None:
-        """SQLAlchemy calls it when a result is to be read outside the event loop's tasks: the rows are here."""
+        """SQLAlchemy calls this before a result is read synchronously. The rows are buffered, so it does nothing."""
 
 
 class _StreamingCursor(_Cursor):
@@ -192,8 +193,8 @@ class _StreamingCursor(_Cursor):
 
 
 class _Driver:
-    """phantomdb.dbapi, whose connect() also takes what create_async_engine(async_creator=...) hands on: a coroutine
-    that gives a dbapi.Connection."""
+    """phantomdb.dbapi, whose connect() also accepts the `async_creator` of create_async_engine(): a coroutine that
+    returns a dbapi.Connection."""
 
     def __getattr__(self, name: str) -> Any:
         return getattr(dbapi, name)

@@ -1,5 +1,5 @@
-"""What SQLAlchemy's Inspector tells of a database, in the form that its PostgreSQL dialect gives. It is read from the
-catalog itself: the queries of that dialect work as well, and join a dozen tables of pg_catalog to describe one table.
+"""Reflection for SQLAlchemy's Inspector, in the form that its PostgreSQL dialect returns. It reads the catalog
+directly: that dialect's queries work too, but join a dozen tables of pg_catalog to describe one table.
 
 Each method of a dialect that begins with `get_multi_` describes many relations: {(schema, name): description}.
 """
@@ -61,7 +61,7 @@ class _Reader:
         return None if database is None else self.catalog.schema(database.id, name)
 
     def relations(self, schema: str | None) -> dict[str, Relation]:
-        """Those of a schema; None: those that are found without naming one."""
+        """The relations of a schema; with None, those on the search path."""
         seen: dict[str, Relation] = {}
         for name in self.path if schema is None else (schema,):
             if (of := self.schema(name)) is not None:
@@ -70,14 +70,14 @@ class _Reader:
         return dict(sorted(seen.items()))
 
     def columns(self, table: Table) -> Iterable[Column]:
-        """Of a collection its known fields."""
+        """A table's columns, or a collection's known fields."""
         return self._session.engine.fields.columns(table, rows=self._rows)
 
     def is_temporary(self, relation: Relation) -> bool:
         return self.catalog.schema_by_id(relation.schema).name == TEMPORARY_SCHEMA
 
     def schema_to_name(self, number: int) -> str | None:
-        """None for one that the search path leads to."""
+        """The schema's name; None if it is on the search path."""
         name = self.catalog.schema_by_id(number).name
         return None if name in self.path else name
 
@@ -107,16 +107,17 @@ def _columns(reader: _Reader, of: Relation, schema: str | None) -> list[dict[str
 def _column(reader: _Reader, column: Column, schema: str | None) -> dict[str, Any]:
     type_, default = reader.type(column.type), o.default_of(reader.catalog, column)
     is_serial = default is not None and column.sequence is not None
-    if is_serial and schema is not None:                     # whoever names the schema wants it named
+    if is_serial and schema is not None:                     # qualify the name if the caller gave a schema
         default = re.sub(r"^(nextval\(')([^.]+)$", rf'\1"{schema}".\2', default or "")
     description = {"name": column.name, "type": type_, "nullable": column.is_nullable, "default": default,
-            "autoincrement": is_serial or bool(column.identity), "comment": column.comment or None}
+                   "autoincrement": is_serial or bool(column.identity), "comment": column.comment or None}
     if column.generated is not None:
         description |= {"default": None, "computed": {"sqltext": column.generated.text, "persisted": True}}
     if column.identity and column.sequence is not None:
         of = reader.catalog.sequence(column.sequence)
-        description["identity"] = {"always": column.identity == "always", "start": of.start, "increment": of.increment,
-                            "minvalue": of.minimum, "maxvalue": of.maximum, "cache": of.cache, "cycle": of.is_cyclic}
+        description["identity"] = {
+            "always": column.identity == "always", "start": of.start, "increment": of.increment,
+            "minvalue": of.minimum, "maxvalue": of.maximum, "cache": of.cache, "cycle": of.is_cyclic}
     return description
 
 
@@ -236,7 +237,7 @@ class ReflectingDialect(PGDialect):
     supports_statement_cache = True
 
     def read(self, connection: Any, function: Callable[[_Reader], T]) -> T:
-        """Calls `function` as a statement of the connection that reads."""
+        """Calls `function` as a read-only statement of the connection."""
         result: T = connection.connection.dbapi_connection.read(
             lambda session, rows: function(_Reader(session, rows)))
         return result

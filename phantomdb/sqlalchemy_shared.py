@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 __all__ = ["AsyncSharedDialect", "SharedDialect", "is_shared"]
 
 
-# What a URL says to clients (client/servers.py), and not to dbapi.connect().
+# URL options for the client (client/servers.py) rather than for dbapi.connect().
 _OF_CLIENTS = "server", "read", "max_staleness_s"
 
 
@@ -37,8 +37,8 @@ def is_shared(url: URL) -> bool:
 
 
 def address_of(url: URL) -> tuple[str | None, dict[str, str | tuple[str, ...]]]:
-    """The address of a server or several, which SQLAlchemy writes as PostgreSQL's dialects do:
-    phantomdb://KEY@/main?host=a:8643&host=b:8643; None: it is a folder's. And the other options."""
+    """(the address of the servers, or None for a folder; the other options). Several hosts are written as in
+    PostgreSQL's dialects: phantomdb://KEY@/main?host=a:8643&host=b:8643."""
     query = dict(url.query)
     hosts = query.pop("host", ())
     named = [hosts] if isinstance(hosts, str) else list(hosts)
@@ -57,13 +57,13 @@ def _each(value: str | Sequence[str]) -> Sequence[str]:
 
 
 class _ByQueries(PGDialect):
-    """Has the methods of PostgreSQL's dialect where ReflectingDialect has others."""
+    """Restores the methods of PostgreSQL's dialect that ReflectingDialect overrides."""
 
     supports_statement_cache = True
 
     @cached_property
     def _index_query(self) -> Any:
-        """PostgreSQL counts the columns of an index from 0, as int2vector has it; an array counts from 1."""
+        """PostgreSQL's int2vector counts the columns of an index from 0; our array counts from 1."""
         def replaced(element: Any, **_options: Any) -> Any:
             is_next = isinstance(element, sql.elements.BinaryExpression) and element.operator is operator.add
             return element.left if is_next and getattr(element.left, "name", "") == "ord" else None

@@ -1,14 +1,14 @@
-"""The command line: use a database, look into it, check it, mend it.
+"""The command line: use a database, look into it, check it, repair it.
 
     phantomdb shell DIR           SQL, from the keyboard or a pipe
     phantomdb import DIR FILE     a file into a table
     phantomdb export DIR T FILE   a table or the rows of a query into a file
 
-    phantomdb backup DIR BACKUP   a copy of one moment; restore BACKUP DIR brings it back
+    phantomdb backup DIR BACKUP   a consistent copy; restore BACKUP DIR brings it back
 
     phantomdb serve DIR           the database over HTTP
     phantomdb keys add|list|remove DIR    who may use it over the network
-    phantomdb cluster status|remove|transfer URL    the nodes that hold it together
+    phantomdb cluster status|remove|transfer URL    the nodes of a cluster
 
     phantomdb inspect DIR|FILE    the tree by level, or one file in readable form
     phantomdb stats DIR           counters of an opened database
@@ -17,7 +17,7 @@
     phantomdb compact DIR         merge everything down
     phantomdb version
 
-Exit status: 0 done, 1 the database said no (one line on stderr, with the error's code), 2 wrong usage.
+Exit status: 0 done, 1 an error (one line on stderr, with the error's code), 2 wrong usage.
 """
 from __future__ import annotations
 
@@ -37,9 +37,9 @@ def main() -> None:
 
     hold_standard_files()
     for name in ("stdin", "stdout", "stderr"):
-        if getattr(sys, name) is None:                       # who has started us has closed it
+        if getattr(sys, name) is None:                       # the parent process has closed it
             setattr(sys, name, open(os.devnull, "r+", encoding="utf-8"))                 # noqa: SIM115 - for good
-    with contextlib.suppress(AttributeError, OSError):       # a character that the terminal has not is no error
+    with contextlib.suppress(AttributeError, OSError):       # escape characters that the terminal cannot show
         sys.stdout.reconfigure(errors="backslashreplace")    # type: ignore[union-attr]
     try:
         app()

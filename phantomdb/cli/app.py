@@ -1,4 +1,4 @@
-"""The commands: arguments in, one call, what it says out."""
+"""The commands: each parses its arguments, makes one call and prints the result."""
 from __future__ import annotations
 
 import sys
@@ -17,14 +17,14 @@ EVERYDAY = ("shell", "serve", "import", "export", "backup", "restore", "keys", "
 
 
 class EverydayFirst(typer.core.TyperGroup):
-    """Of the commands, those that people look for come first."""
+    """Lists the everyday commands first."""
 
     def list_commands(self, context: typer.Context) -> list[str]:  # type: ignore[override]
         return sorted(self.commands, key=lambda name: EVERYDAY.index(name) if name in EVERYDAY else len(EVERYDAY))
 
 
 app = typer.Typer(
-    name="phantomdb", cls=EverydayFirst, help="Use a PhantomDB database, look into it, check it, mend it.",
+    name="phantomdb", cls=EverydayFirst, help="Use a PhantomDB database, look into it, check it, repair it.",
     no_args_is_help=True, add_completion=False, pretty_exceptions_enable=False,
     context_settings={"help_option_names": ["--help", "-h"]})
 
@@ -66,7 +66,7 @@ def inspect(
 
 @app.command()
 def stats(directory: Directory, as_json: AsJson = False) -> None:
-    """Open the database and print what it counts about itself."""
+    """Open the database and print its statistics."""
     from phantomdb.cli import maintenance
     maintenance.stats(directory, as_json=as_json)
 
@@ -87,7 +87,7 @@ def repair(
     """Salvage what can be salvaged of a damaged database, in place, and say what is lost. Work on a copy."""
     from phantomdb.cli import maintenance
     if not yes and sys.stdin.isatty():
-        typer.confirm(f"Rewrite {directory}? Have you a copy?", abort=True)
+        typer.confirm(f"Rewrite {directory}? Do you have a copy?", abort=True)
     maintenance.repair(directory, as_json=as_json)
 
 
@@ -101,31 +101,32 @@ def compact(directory: Directory) -> None:
 @app.command()
 def restore(
     backup: Annotated[Path, typer.Argument(metavar="BACKUP", help="The folder of a backup.", file_okay=False)],
-    directory: Annotated[Path, typer.Argument(metavar="DIR", help="Where the database is to be; a new folder.")],
+    directory: Annotated[Path, typer.Argument(metavar="DIR", help="A new folder for the database.")],
     moment: Annotated[str | None, typer.Option(
-        "--at", metavar="TIME", help="As it was then, within retention_s before the backup: 2026-12-24T18:30:00 (UTC).",
+        "--at", metavar="TIME", help="Restore as of this time, within retention_s before the backup: "
+        "2026-12-24T18:30:00 (UTC).",
         show_default=False)] = None,
 ) -> None:
-    """Make a database of a backup, which stays as it is. What is in DIR is never overwritten."""
+    """Create a database from a backup, which stays unchanged. DIR is never overwritten."""
     from phantomdb.cli import maintenance
     maintenance.restore(backup, directory, moment)
 
 
 Target = Annotated[str, typer.Argument(
-    metavar="DIR|URL", help="The folder of a database, made if there is none; or phantomdb://[KEY@]host:port/name, a "
-                            "server's.")]
+    metavar="DIR|URL", help="The folder of a database, created if there is none; or a server's URL, "
+                            "phantomdb://[KEY@]host:port/name.")]
 
 
 @app.command()
 def backup(
     target: Target,
-    folder: Annotated[Path, typer.Argument(metavar="BACKUP", help="A new folder; of a server, on its machine.")],
+    folder: Annotated[Path, typer.Argument(metavar="BACKUP", help="A new folder; for a URL, on the server.")],
     since: Annotated[Path | None, typer.Option(
-        metavar="EARLIER", help="An earlier backup: files that have not changed are shared with it, also on another "
-        "disk than the database's.", show_default=False)] = None,
+        metavar="EARLIER", help="An earlier backup: unchanged files are shared with it, even on a different disk "
+        "from the database's.", show_default=False)] = None,
 ) -> None:
-    """Copy a database as it is now, while others use it, and check that the copy opens. In a cluster one does it that
-    does not lead."""
+    """Copy a database as it is now, while others use it, and check that the copy opens. In a cluster a follower makes
+    the copy."""
     from phantomdb.cli import maintenance
     maintenance.copy(target, folder, since)
 
@@ -134,7 +135,7 @@ def backup(
 def shell(
     target: Target,
     command: Annotated[list[str] | None, typer.Option(
-        "--command", "-c", help="Run this and leave; may be given again.", show_default=False)] = None,
+        "--command", "-c", help="Run this and exit; may be repeated.", show_default=False)] = None,
     format_name: Annotated[str, typer.Option(
         "--format", help="How results are written: table, csv, jsonl, markdown.")] = "table",
     read_only: Annotated[bool, typer.Option("--read-only", help="Refuse statements that change something.")] = False,
@@ -147,14 +148,14 @@ def shell(
 
 
 FileFormatName = Annotated[str | None, typer.Option(
-    "--format", help="csv, jsonl, parquet, arrow, excel or text; by the end of the file's name.", show_default=False)]
+    "--format", help="csv, jsonl, parquet, arrow, excel or text; default: by file extension.", show_default=False)]
 Delimiter = Annotated[str | None, typer.Option(help="Between fields: , in csv, a tab in text.", show_default=False)]
 Null = Annotated[str | None, typer.Option(
     help="What stands for NULL: nothing in csv, \\N in text.", show_default=False)]
 Quote = Annotated[str, typer.Option(help="Around fields of csv.")]
 Header = Annotated[bool | None, typer.Option(
-    "--header/--no-header", help="Names in the first line; csv has them.", show_default=False)]
-Encoding = Annotated[str, typer.Option(help="Of csv and text.")]
+    "--header/--no-header", help="Names in the first line; the default for csv.", show_default=False)]
+Encoding = Annotated[str, typer.Option(help="The encoding of csv and text.")]
 
 
 @app.command("import")
@@ -162,38 +163,38 @@ def import_(
     target: Target,
     file: Annotated[str, typer.Argument(metavar="FILE", help="What to read; - is standard input.")],
     table: Annotated[str | None, typer.Option(
-        help="The table, maybe with its schema; by the file's name.", show_default=False)] = None,
+        help="The table, optionally with its schema; default: the file's name.", show_default=False)] = None,
     format_name: Annotated[str | None, typer.Option(
         "--format", help="csv, jsonl, parquet, arrow, excel, or text as COPY has it.", show_default=False)] = None,
-    create: Annotated[bool, typer.Option("--create", help="Make the table; columns and types are found in the "
-                                                          "file.")] = False,
+    create: Annotated[bool, typer.Option(
+        "--create", help="Create the table; columns and types are detected from the file.")] = False,
     append: Annotated[bool, typer.Option("--append", help="Add to the table.")] = False,
-    replace: Annotated[bool, typer.Option("--replace", help="The rows that are there go.")] = False,
+    replace: Annotated[bool, typer.Option("--replace", help="Replace the table's rows.")] = False,
     columns: Annotated[str | None, typer.Option(
         help="a,b,c: the table's columns in the order of the file.", show_default=False)] = None,
     type_: Annotated[list[str] | None, typer.Option(
-        "--type", help="NAME=TYPE of a column of a new table; may be given again.", show_default=False)] = None,
-    primary_key: Annotated[str | None, typer.Option(help="a,b: of a new table.", show_default=False)] = None,
+        "--type", help="NAME=TYPE of a column of a new table; may be repeated.", show_default=False)] = None,
+    primary_key: Annotated[str | None, typer.Option(help="a,b: the key of a new table.", show_default=False)] = None,
     batch: Annotated[int | None, typer.Option(
-        min=1, help="Commit after so many rows, and pass over those that are refused; else it is all or nothing.",
+        min=1, help="Commit after this many rows and skip refused ones; default: all or nothing.",
         show_default=False)] = None,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Change nothing; show types and first rows.")] = False,
     delimiter: Annotated[str | None, typer.Option(help="Between cells of csv.", show_default=False)] = None,
-    null: Annotated[str | None, typer.Option(help="The only word for no value.", show_default=False)] = None,
+    null: Annotated[str | None, typer.Option(help="The only text that means NULL.", show_default=False)] = None,
     quote: Annotated[str | None, typer.Option(help="Around cells of csv.", show_default=False)] = None,
     header: Annotated[bool | None, typer.Option(
         "--header/--no-header", help="Whether the first row has names.", show_default=False)] = None,
-    encoding: Annotated[str | None, typer.Option(help="Of text.", show_default=False)] = None,
+    encoding: Annotated[str | None, typer.Option(help="The encoding of a text file.", show_default=False)] = None,
     decimal: Annotated[str | None, typer.Option(help=". or , in numbers.", show_default=False)] = None,
     dates: Annotated[str | None, typer.Option(
-        help="dmy or mdy: what 01/02/2024 begins with.", show_default=False)] = None,
+        help="dmy or mdy: how to read 01/02/2024.", show_default=False)] = None,
     skip: Annotated[int | None, typer.Option(
-        help="Lines above the table; 0 takes all for rows, the empty ones too.", min=0, show_default=False)] = None,
-    sheet: Annotated[str | None, typer.Option(help="Of a workbook.", show_default=False)] = None,
+        help="Lines to skip above the table; 0 reads all as rows, even empty ones.", min=0, show_default=False)] = None,
+    sheet: Annotated[str | None, typer.Option(help="The sheet of a workbook.", show_default=False)] = None,
 ) -> None:
-    """Load a file into a table. Without --create, --append or --replace it must be a new one.
+    """Load a file into a table. Without --create, --append or --replace the table must not exist yet.
 
-    How it is written is found out; what was guessed is said, with the option that says otherwise.
+    The format is detected; each guess is reported, with the option that overrides it.
     """
     from phantomdb.cli import transfer
     from phantomdb.core.errors import InvalidArgument
@@ -203,9 +204,9 @@ def import_(
 
     modes = [name for name, chosen in (("create", create), ("append", append), ("replace", replace)) if chosen]
     if len(modes) > 1:
-        raise InvalidArgument("say one of --create, --append and --replace")
+        raise InvalidArgument("give only one of --create, --append and --replace")
     if table is None and file == "-":
-        raise InvalidArgument("standard input has no name: say --table")
+        raise InvalidArgument("standard input has no name: use --table")
     form = Form(format_name, transfer.mark_of(delimiter), transfer.mark_of(quote), null, header, encoding, skip,
                 decimal, dates, sheet)
     transfer.import_file(target, Import(
@@ -221,7 +222,7 @@ def _names(text: str | None) -> list[str]:
 @app.command()
 def export(
     target: Target,
-    what: Annotated[str, typer.Argument(metavar="TABLE|QUERY", help="A table, maybe with its schema, or a query.")],
+    what: Annotated[str, typer.Argument(metavar="TABLE|QUERY", help="A table, optionally with schema, or a query.")],
     file: Annotated[str, typer.Argument(metavar="FILE", help="Where to write; - is standard output.")],
     format_name: FileFormatName = None, delimiter: Delimiter = None, null: Null = None, quote: Quote = '"',
     header: Header = None, encoding: Encoding = "utf-8",
@@ -238,9 +239,9 @@ def export(
 @with_options(("allow_origin",), limits=ServerOptions, database=Options)
 def serve(
     directory: Annotated[Path, typer.Argument(
-        metavar="DIR", help="The folder of a database; made if there is none.", file_okay=False)],
+        metavar="DIR", help="The folder of a database; created if there is none.", file_okay=False)],
     host: Annotated[str, typer.Option(metavar="ADDRESS", help="Where to listen.")] = "127.0.0.1",
-    port: Annotated[int, typer.Option(metavar="PORT", help="0 is any free one.", min=0, max=65535)] = 8642,
+    port: Annotated[int, typer.Option(metavar="PORT", help="0 picks a free one.", min=0, max=65535)] = 8642,
     certificate: Annotated[Path | None, typer.Option(
         metavar="FILE", help="TLS: a PEM file.", show_default=False)] = None,
     certificate_key: Annotated[Path | None, typer.Option(
@@ -251,7 +252,7 @@ def serve(
         metavar="PORT", help="Serve phantomdb.connect(), too; usually on 8643.", min=0, max=65535,
         show_default=False)] = None,
     peer_port: Annotated[int | None, typer.Option(
-        metavar="PORT", help="Where the other nodes of its cluster find it; the one after --node-port.", min=1,
+        metavar="PORT", help="For the other nodes of its cluster; default: the one after --node-port.", min=1,
         max=65535, show_default=False, hidden=True)] = None,
     join: Annotated[str | None, typer.Option(
         metavar="HOST:PORT", help="Become a node of a cluster: the --node-port of one, or of several with commas; or a "
@@ -268,7 +269,7 @@ def serve(
     for text in listen or ():
         name, _, number = text.partition("=")
         if number and not (number.isdigit() and int(number) < 1 << 16):
-            raise typer.BadParameter(f"{number} is no port", param_hint="--listen")
+            raise typer.BadParameter(f"{number} is not a port", param_hint="--listen")
         protocols[name] = int(number) if number else None
     try:
         run(directory, host, port, limits, database, protocols=protocols, log_level=log_level, certificate=certificate,
@@ -283,7 +284,7 @@ def serve(
 keys = typer.Typer(help="Who may use a database over the network.", no_args_is_help=True)
 app.add_typer(keys, name="keys")
 app.add_typer(nodes, name="cluster")
-KeyName = Annotated[str, typer.Argument(metavar="NAME", help="Of the program or person that has it.")]
+KeyName = Annotated[str, typer.Argument(metavar="NAME", help="The program or person that uses the key.")]
 
 
 @keys.command("add")
@@ -291,7 +292,7 @@ def add_key(
     directory: Directory, name: KeyName,
     role: Annotated[str, typer.Option(help="reader, writer (rows) or admin (definitions, files too).")] = "reader",
 ) -> None:
-    """Make a key and print it, once. A server that runs knows it at once."""
+    """Create a key and print it, once. A running server accepts it at once."""
     from phantomdb.core.errors import InvalidArgument
     from phantomdb.core.roles import Role
     from phantomdb.server.keys import add
@@ -303,7 +304,7 @@ def add_key(
 
 @keys.command("list")
 def list_keys(directory: Directory) -> None:
-    """Show names, roles and ages; the keys themselves nobody knows."""
+    """Show names, roles and creation times. The keys themselves are not stored."""
     from phantomdb.cli.output import print_table
     from phantomdb.server.keys import FILE_NAME, read
 
@@ -313,7 +314,7 @@ def list_keys(directory: Directory) -> None:
 
 @keys.command("remove")
 def remove_key(directory: Directory, name: KeyName) -> None:
-    """Take a key away, also from a server that runs. Without any key only this machine may use the database."""
+    """Remove a key, also from a running server. Without any key only this machine may use the database."""
     from phantomdb.server.keys import remove
 
     remove(directory, name)

@@ -1,4 +1,4 @@
-"""What \\d and its like show, and names for completion: queries over pg_catalog and information_schema."""
+"""What \\d and its relatives show, and names for completion: queries over pg_catalog and information_schema."""
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -17,7 +17,7 @@ _KINDS = "CASE c.relkind WHEN 'r' THEN 'table' WHEN 'v' THEN 'view' WHEN 'S' THE
 
 
 def like(pattern: str) -> str:
-    """A pattern of names, with * and ? in it, for LIKE. Names without quotes are in lower case."""
+    """Converts a name pattern with * and ? to one for LIKE. Unquoted names are folded to lower case."""
     text = pattern[1:-1] if len(pattern) > 1 and pattern[0] == pattern[-1] == '"' else pattern.lower()
     for special in "\\%_":
         text = text.replace(special, "\\" + special)
@@ -31,7 +31,7 @@ def _split(pattern: str) -> tuple[str, str]:
 
 
 def relations(shell: Shell, kinds: str, pattern: str) -> Rows:
-    """Of the kinds r, v, S."""
+    """The relations of these kinds: r, v, S."""
     marks = ", ".join("?" * len(kinds))
     return shell.query(f"""SELECT n.nspname AS schema, c.relname AS name, {_KINDS} AS kind
         FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
@@ -55,7 +55,7 @@ def sequences(shell: Shell, pattern: str) -> Rows:
 
 
 def functions(shell: Shell, pattern: str) -> Rows:
-    """Those of SQL. The types of arguments are those of each overload."""
+    """The SQL functions, with a row for each overload."""
     overloads = shell.query("""SELECT p.proname AS name, format_type(p.prorettype, NULL) AS result,
             p.proargtypes AS arguments, p.pronargdefaults AS optional, p.provariadic <> 0 AS variadic,
             CASE p.prokind WHEN 'a' THEN 'aggregate' WHEN 'w' THEN 'window'
@@ -67,9 +67,9 @@ def functions(shell: Shell, pattern: str) -> Rows:
         texts = [types.get(oid, "any") for oid in arguments or ()]
         if is_variadic and texts:
             texts[-1] = f"VARIADIC {texts[-1]}"
-        kept = len(texts) - (optional or 0)
-        shown = ", ".join(texts[:kept]) + (f" [, {', '.join(texts[kept:])}]" if optional else "")
-        rows.append((name, result, shown, kind))
+        required = len(texts) - (optional or 0)
+        signature = ", ".join(texts[:required]) + (f" [, {', '.join(texts[required:])}]" if optional else "")
+        rows.append((name, result, signature, kind))
     return Rows(("name", "result", "arguments", "kind"), (TEXT,) * 4, list(dict.fromkeys(rows)))
 
 
@@ -93,7 +93,7 @@ class Description:
 
 
 def describe(shell: Shell, pattern: str) -> list[Description]:
-    """\\d NAME. UndefinedTable."""
+    """\\d NAME. Raises UndefinedTable."""
     relations = shell.query("""SELECT c.oid, n.nspname, c.relname, c.relkind FROM pg_catalog.pg_class c
             JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
         WHERE n.nspname LIKE ? AND c.relname LIKE ? ORDER BY n.nspname = 'public' DESC, 2, 3""", _split(pattern)).rows

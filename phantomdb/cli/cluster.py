@@ -1,5 +1,4 @@
-"""The commands of a cluster. All but `recover` ask a running node, which passes on to the leader what only that one can
-do."""
+"""The cluster commands. All but `recover` ask a running node, which redirects to the leader if needed."""
 from __future__ import annotations
 
 from pathlib import Path
@@ -10,7 +9,7 @@ import typer
 from phantomdb.cli import EXIT_FAILED
 
 nodes = typer.Typer(help="Look at a cluster's nodes, take one out, let another one lead.", no_args_is_help=True)
-Url = Annotated[str, typer.Argument(metavar="URL", help="Of any node: phantomdb://[KEY@]HOST:PORT, or HOST:PORT.")]
+Url = Annotated[str, typer.Argument(metavar="URL", help="Any node: phantomdb://[KEY@]HOST:PORT, or HOST:PORT.")]
 
 
 @nodes.command()
@@ -46,7 +45,7 @@ def _verdict(cluster: dict[str, Any]) -> str:
     """What the table means."""
     survives, voters = cluster["survives"], sum(node["role"] != "learner" for node in cluster["nodes"])
     if survives is None:
-        return "No leader: the nodes that reach each other are no majority, or are just electing one."
+        return "No leader: the nodes that reach each other are not a majority, or are just electing one."
     if survives > 0:
         return f"Survives the failure of {survives} node{'s' if survives > 1 else ''}."
     if voters < 3:
@@ -57,7 +56,7 @@ def _verdict(cluster: dict[str, Any]) -> str:
 @nodes.command()
 def remove(url: Url, node: Annotated[int, typer.Argument(metavar="NODE", help="Its number, as status shows it.")]
            ) -> None:
-    """Take a node out for good. Its folder cannot come back; a new one can join."""
+    """Remove a node for good. Its folder cannot rejoin; a new one can."""
     _ask(url, "remove", node)
     typer.echo(f"node {node} does not belong to the cluster any more")
 
@@ -72,17 +71,17 @@ def transfer(url: Url, node: Annotated[int | None, typer.Argument(
 
 @nodes.command()
 def verify(url: Url) -> None:
-    """Read all data of every node, as of one moment, and say whether they have the same."""
+    """Read all data of every node, as of one moment, and report whether they agree."""
     from phantomdb.cli.output import print_table
     from phantomdb.client.cluster import compared
 
     digests = compared(url)
-    known = [digest for digest in digests.values() if digest]
-    usual = max(known, key=known.count)
+    answers = [digest for digest in digests.values() if digest]
+    usual = max(answers, key=answers.count)
     print_table("", ["node", "has"], [
         [str(node), "?" if digest is None else "the same" if digest == usual else "something else"]
         for node, digest in digests.items()])
-    if known.count(usual) < len(known):
+    if answers.count(usual) < len(answers):
         typer.echo("They differ. Replace the odd one out: start a new node with --join, then remove the old one.")
         raise typer.Exit(EXIT_FAILED)
 
@@ -95,14 +94,14 @@ def finalize(url: Url) -> None:
 
 @nodes.command()
 def recover(
-    directory: Annotated[Path, typer.Argument(metavar="DIR", help="The folder of a node that is left; its server has "
-                                              "ended.", exists=True, file_okay=False)],
+    directory: Annotated[Path, typer.Argument(metavar="DIR", help="The folder of a surviving node, whose server is "
+                                              "stopped.", exists=True, file_okay=False)],
     without: Annotated[str | None, typer.Option(
         metavar="N,N", help="The other nodes, all of them: they are lost for good.", show_default=False)] = None,
 ) -> None:
-    """When more than half of the voters are lost for ever: go on with one that is left, alone.
+    """When more than half of the voters are lost for good: continue with one surviving node alone.
 
-    Without --without it changes nothing, and says what the node has."""
+    Without --without it changes nothing, and shows the node's state."""
     from phantomdb.cli.output import print_facts, time_of
     from phantomdb.cluster import recovery
     from phantomdb.core.errors import InvalidArgument
@@ -112,8 +111,8 @@ def recover(
         others = ",".join(map(str, survivor.others))
         print_facts({"node": survivor.node, "other nodes": others or "none", "term": survivor.term,
                      "newest commit": time_of(survivor.entry)})
-        typer.echo("\nWhat the others have committed after that would be lost. If several nodes are left, go on with "
-                   "the one of the highest term, and among those of the newest commit; the rest join with new folders."
+        typer.echo("\nWhat the others have committed after that would be lost. If several nodes are left, continue "
+                   "with the one that has the highest term, then the newest commit; the rest join with new folders."
                    f"\nOnly if the others never come back: phantomdb cluster recover {directory} --without {others}")
         raise typer.Exit(EXIT_FAILED)
     try:
@@ -121,8 +120,8 @@ def recover(
     except ValueError:
         raise InvalidArgument("--without takes numbers of nodes, with commas between them") from None
     survivor = recovery.recover(str(directory), lost)
-    typer.echo(f"{directory} is a cluster of its own, with all up to {time_of(survivor.entry)}. Start it; others join "
-               "with new folders. Never start the lost nodes again.")
+    typer.echo(f"{directory} is a cluster of its own, with all commits up to {time_of(survivor.entry)}. Start it; "
+               "others join with new folders. Never start the lost nodes again.")
 
 
 def _ask(url: str, what: str, *arguments: Any) -> Any:

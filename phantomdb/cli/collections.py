@@ -1,4 +1,4 @@
-"""`phantomdb import | export` of collections: a document a line, in Extended JSON, as mongoexport writes them."""
+"""`phantomdb import | export` of collections: one document per line, in Extended JSON, as mongoexport writes them."""
 from __future__ import annotations
 
 import itertools
@@ -36,8 +36,8 @@ def is_collection(db: Database, name: Name) -> bool:
 
 
 def import_documents(db: Database, job: Import) -> Done | None:
-    """None: it is no file for a collection, but one for a table. DuplicateTable, LimitExceeded, and what insert_many()
-    raises."""
+    """None if the file is meant for a table rather than a collection. Raises DuplicateTable, LimitExceeded and the
+    errors of insert_many()."""
     if (job.form.kind or kind_of(job.path, job.file_name)) != "jsonl":
         return None
     is_there = is_collection(db, job.name)
@@ -45,15 +45,15 @@ def import_documents(db: Database, job: Import) -> Done | None:
         if not is_there and (not json_files.is_extended(source.path) or _has(db, job.name, "%")):
             return None
         if is_there and job.mode not in ("append", "replace"):
-            raise DuplicateTable(f"collection {job.name} is there already: say --append to add to it, or --replace")
+            raise DuplicateTable(f"collection {job.name} already exists: use --append to add to it, or --replace")
         if job.columns or job.types or job.primary_key:
             raise InvalidArgument("--columns, --type and --primary-key go with tables, and this is a collection")
         size, started = Path(source.path).stat().st_size, time.perf_counter()
         with row_progress("importing", size) as progress:
             documents = json_files.documents(source.path, progress.set_bytes)
             if job.is_trial:
-                shown = [[str(document)] for document in itertools.islice(documents, 10)]
-                return Done(0, size, 0, [], "", source.notes, [["document"], *shown])
+                preview = [[str(document)] for document in itertools.islice(documents, 10)]
+                return Done(0, size, 0, [], "", source.notes, [["document"], *preview])
             rows = _insert(db, job, documents, progress.set_rows)
         return Done(rows, size, time.perf_counter() - started, [], "", source.notes)
 
@@ -76,7 +76,7 @@ def _insert(db: Database, job: Import, documents: Any, report: Callable[[int], N
         transaction.commit()
     except LimitExceeded as error:
         transaction.rollback()
-        raise LimitExceeded(f"{error}; nothing was imported. Say --batch 10000 to commit in parts") from None
+        raise LimitExceeded(f"{error}; nothing was imported. Use --batch 10000 to commit in parts") from None
     except BaseException:
         transaction.rollback()
         raise

@@ -17,11 +17,11 @@ _COPY = re.compile(r"(?P<what>.*?)\s+(?P<direction>from|to)\s+(?P<path>'(?:[^']|
                    re.IGNORECASE | re.DOTALL)
 
 
-_OF_DUMPS = ("\\restrict", "\\unrestrict")                  # pg_dump forbids psql's own commands by them
+_OF_DUMPS = ("\\restrict", "\\unrestrict")                  # pg_dump writes these to disable psql's commands
 
 
 class Command(NamedTuple):
-    """`run` gets what stands behind the name."""
+    """`run` gets the text after the command's name."""
 
     argument: str
     help: str
@@ -29,7 +29,7 @@ class Command(NamedTuple):
 
 
 def run_command(shell: Shell, line: str) -> None:
-    """Errors of the command; CommandError: there is none of this name."""
+    """Raises the command's errors, and CommandError for an unknown command."""
     name, _, rest = line.partition(" ")
     if name in _OF_DUMPS:
         return
@@ -37,7 +37,7 @@ def run_command(shell: Shell, line: str) -> None:
     if command is None:
         raise CommandError(f"there is no command {name}; \\? lists them")
     argument = rest.strip()
-    if name != "\\explain":                                  # a semicolon at the end is a habit
+    if name != "\\explain":                                  # tolerate a trailing semicolon
         argument = argument.removesuffix(";").rstrip()
     if argument and not command.argument:
         raise CommandError(f"{name} takes no argument")
@@ -72,7 +72,7 @@ def _listing(rows: Callable[[Shell, str], Rows]) -> Callable[[Shell, str], None]
 def _switch(name: str, label: str) -> Callable[[Shell, str], None]:
     def run(shell: Shell, argument: str) -> None:
         if argument.lower() not in ("", "on", "off"):
-            raise CommandError(f"{label}: say on or off, or nothing to change it")
+            raise CommandError(f"{label}: give on or off, or nothing to toggle it")
         value = not getattr(shell, name) if not argument else argument.lower() == "on"
         setattr(shell, name, value)
         shell.write(f"{label} is {'on' if value else 'off'}.")
@@ -81,7 +81,7 @@ def _switch(name: str, label: str) -> Callable[[Shell, str], None]:
 
 def _format(shell: Shell, argument: str) -> None:
     if argument and argument not in FORMATS:
-        raise CommandError(f"there is no format {argument}: say one of {', '.join(FORMATS)}")
+        raise CommandError(f"there is no format {argument}: use one of {', '.join(FORMATS)}")
     shell.format_name = argument or shell.format_name
     if not argument:
         shell.write(f"The format is {shell.format_name}.")
@@ -90,7 +90,7 @@ def _format(shell: Shell, argument: str) -> None:
 # -------------------------------------------------------------------- statements and files
 
 def _explain(shell: Shell, argument: str) -> None:
-    """Of what is written behind it, or before it and not ended, or of the last statement."""
+    """Explains the argument, or else the unfinished statement, or else the last one."""
     word, _, rest = argument.partition(" ")
     is_measured = word.lower() == "analyze"
     text = rest.strip() if is_measured else argument
@@ -132,7 +132,7 @@ def _copy(shell: Shell, argument: str) -> None:
 
 
 def _end_of_query(text: str) -> int:
-    """Behind the parenthesis that closes the first one."""
+    """The position after the parenthesis that closes the first one."""
     from phantomdb.core._ext.text import sql_text
     data, depth = text.encode(), 0
     for _, start, stop in sql_text.tokens(text):
@@ -151,12 +151,12 @@ def _help(shell: Shell, _argument: str) -> None:
 
 
 def _statement_help(shell: Shell, argument: str) -> None:
-    wanted = " ".join(argument.upper().split())
-    texts = [text for name, text in HELP.items() if wanted and name.startswith(wanted)]
+    topic = " ".join(argument.upper().split())
+    texts = [text for name, text in HELP.items() if topic and name.startswith(topic)]
     if texts:
         shell.write("\n\n".join(texts))
-    elif wanted:
-        raise CommandError(f"there is no help on {wanted}; \\h lists what there is")
+    elif topic:
+        raise CommandError(f"there is no help on {topic}; \\h lists what there is")
     else:
         shell.write("\\h NAME shows how to write one of these:\n  " + "\n  ".join(HELP))
 
@@ -180,8 +180,8 @@ COMMANDS = {
     "\\x": Command("[on|off]", "one column below the other", _switch("is_expanded", "Expanded display")),
     "\\format": Command(f"[{'|'.join(FORMATS)}]", "how results are written", _format),
     "\\i": Command("FILE", "run the lines of a file", _include),
-    "\\o": Command("[FILE]", "write results to a file; without one, here again", _output),
-    "\\copy": Command("TABLE from FILE | (QUERY) to FILE", "COPY, with ~ in the path and options as of COPY", _copy),
+    "\\o": Command("[FILE]", "write results to a file; without one, to the screen again", _output),
+    "\\copy": Command("TABLE from FILE | (QUERY) to FILE", "COPY, with ~ in the path and the options of COPY", _copy),
     "\\h": Command("[NAME]", "how to write a statement", _statement_help),
     "\\?": Command("", "this list", _help),
     "\\q": Command("", "leave (so does Ctrl-D)", _leave),

@@ -1,4 +1,4 @@
-"""COPY FROM STDIN and TO STDOUT in the shell: the core knows them as files that are parameters.
+"""COPY FROM STDIN and TO STDOUT in the shell: the core takes their files as parameters.
 
     COPY t FROM STDIN;       COPY t FROM $1   with the lines that follow as a file, up to `\\.` or the end of the input
     1   apple
@@ -10,18 +10,18 @@ import tempfile
 from itertools import pairwise
 from typing import IO, NamedTuple
 
-MEMORY_BYTES = 4 << 20                   # of data before it goes to a file
+MEMORY_BYTES = 4 << 20                   # of data in memory; more goes to a temporary file
 
 
 class StandardCopy(NamedTuple):
-    """`text` has a parameter where STDIN or STDOUT stood, and every other character in its place."""
+    """`text` has a parameter in place of STDIN or STDOUT, padded so that error positions stay right."""
 
     text: str
     is_read: bool
 
 
 def standard_copy(text: str) -> StandardCopy | None:
-    """None: the statement is another one, or cannot be read, which running it will tell."""
+    """None for any other statement, and for an unreadable one, whose error appears when it runs."""
     if "std" not in text.lower():
         return None
     from phantomdb.core._ext.text import sql_text
@@ -46,7 +46,7 @@ class Collected:
         self.file: IO[bytes] = tempfile.SpooledTemporaryFile(MEMORY_BYTES)  # noqa: SIM115 - closed when it was read
 
     def add(self, line: str) -> bool:
-        """Whether that was its end."""
+        """Add a line; return whether it was the end marker."""
         if line.rstrip("\r\n") == "\\.":
             return True
         self.file.write(line.encode())

@@ -42,8 +42,8 @@ AllHelp = Annotated[bool, typer.Option("--help-all", is_eager=True, callback=_sh
 
 
 def with_options(brief: Collection[str] = (), **declared: type[Declared]) -> Callable[[Command], Command]:
-    """The command gets an object of each class under its name here. What only a program can give is left out. `brief`:
-    names of options that --help has."""
+    """The command gets an instance of each class, under its keyword here. Options that only a program can give are left
+    out. `brief` names the options that --help lists."""
     def decorated(command: Command) -> Command:
         own = [one for one in inspect.signature(command, eval_str=True).parameters.values() if one.name not in declared]
         options = {name: [item for item in dataclasses.fields(kind) if item.metadata["kind"] is not object]
@@ -52,12 +52,12 @@ def with_options(brief: Collection[str] = (), **declared: type[Declared]) -> Cal
         @functools.wraps(command)
         def run(**arguments: Any) -> None:
             groups = {name: declared[name](**{item.name: _value(item, arguments.pop(item.name)) for item in items})
-                    for name, items in options.items()}
+                      for name, items in options.items()}
             command(**arguments, **groups)
 
-        shown = [_parameter(item, name.capitalize(), item.name not in brief)
-                 for name, items in options.items() for item in items]
-        run.__signature__ = inspect.Signature([*own, *shown])            # type: ignore[attr-defined]
+        generated = [_parameter(item, name.capitalize(), item.name not in brief)
+                     for name, items in options.items() for item in items]
+        run.__signature__ = inspect.Signature([*own, *generated])            # type: ignore[attr-defined]
         run.__annotations__ = {}
         return run
     return decorated

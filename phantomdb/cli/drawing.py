@@ -17,13 +17,13 @@ from phantomdb.core.values import Kind, Type
 FORMATS = ("table", "csv", "jsonl", "markdown")
 NULL = "NULL"
 _NUMBERS = {Kind.INT, Kind.FLOAT, Kind.DECIMAL}
-_MARKUP = re.compile(r"[\\`*_{}\[\]<>&|~]")               # of Markdown; a backslash makes it a character
+_MARKUP = re.compile(r"[\\`*_{}\[\]<>&|~]")               # Markdown's special characters, escaped with a backslash
 _CONTROL = re.compile(r"[\x00-\x09\x0b-\x1f\x7f-\x9f]")
 
 
 @dataclass(frozen=True, slots=True)
 class Rows:
-    """A result that is all there."""
+    """A fully fetched result."""
 
     names: Sequence[str]
     types: Sequence[Type]
@@ -37,13 +37,13 @@ class Rows:
 
     @property
     def rights(self) -> list[bool]:
-        """Whether a column stands to the right."""
+        """For each column, whether it is right-aligned."""
         return [type_.kind in _NUMBERS for type_ in self.types]
 
 
 @dataclass(frozen=True, slots=True)
 class Frame:
-    """What a table is drawn with: left, between and right of cells, for the lines of the table and in rows."""
+    """The characters that a table's rules and rows are drawn with."""
 
     top: str                             # four characters each; "" leaves the line out
     middle: str
@@ -56,12 +56,12 @@ BOXED = Frame("┌─┬┐", "├─┼┤", "└─┴┘", "│││")
 
 
 def shown(text: str) -> str:
-    """Without characters that move the cursor, line breaks excepted."""
+    """The text with control characters escaped, except line breaks."""
     return _CONTROL.sub(lambda match: f"\\x{ord(match[0]):02x}" if match[0] != "\t" else "    ", text)
 
 
 def width_of(text: str) -> int:
-    """In columns of a terminal."""
+    """The width in terminal columns."""
     if text.isascii():
         return len(text)
     from rich.cells import cell_len
@@ -74,7 +74,7 @@ def padded(text: str, columns: int, is_right: bool) -> str:
 
 
 def table(result: Rows, frame: Frame = PLAIN, *, is_counted: bool = True) -> str:
-    """All rows below each other, and how many there are."""
+    """The rows as a table, followed by their count."""
     cells = result.texts()
     heads = [shown(name) for name in result.names]
     widths = [max(width_of(head), *(width_of(line) for row in cells for line in row[column].split("\n")), 0)
@@ -95,7 +95,7 @@ def _rule(parts: str, widths: Sequence[int]) -> str:
 
 
 def _row(frame: Frame, cells: Sequence[str], widths: Sequence[int], rights: Sequence[bool]) -> list[str]:
-    """One line, or as many as the cell with most line breaks has."""
+    """The lines of a row: as many as its tallest cell has."""
     left, between, right = tuple(frame.row)
     parts = [cell.split("\n") for cell in cells]
     lines = []

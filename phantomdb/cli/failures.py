@@ -16,16 +16,16 @@ from phantomdb.cli.words import KEYWORDS
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.query.errors import QueryError, SyntaxFailure, UndefinedColumn, UndefinedFunction, UndefinedTable
 
-LINE_COLUMNS = 100                       # of a long line so much is shown, around the position
+LINE_COLUMNS = 100                       # how much of a long line is shown, around the position
 _FUNCTION = re.compile(r"function (\w+)")
-# What lists the things an error is about.
+# The command that lists the objects an error is about.
 _LISTED: dict[type[QueryError], str] = {
     UndefinedTable: "\\d lists what is there", UndefinedColumn: "\\d NAME shows the columns of a table",
     UndefinedFunction: "\\df NAME* lists functions"}
 
 
 def described(error: PhantomError, text: str, functions: Iterable[str] = ()) -> str:
-    """Some lines. `functions`: those that may have been meant."""
+    """The error as several lines. `functions` are the candidates for a hint."""
     state = f", {error.sqlstate}" if isinstance(error, QueryError) else ""
     lines = [f"ERROR:  {shown(str(error))}  [{error.code}{state}]"]
     if isinstance(error, QueryError):
@@ -54,7 +54,7 @@ def placed(text: str, position: int) -> list[str]:
 
 
 def hinted(error: PhantomError, text: str, functions: Iterable[str]) -> str:
-    """What may be meant, or may be done; "" where nothing is known."""
+    """A hint on what may be meant or done; "" if there is none."""
     message = str(error)
     if isinstance(error, SyntaxFailure):
         return _misspelt(error, text)
@@ -71,7 +71,7 @@ def hinted(error: PhantomError, text: str, functions: Iterable[str]) -> str:
 
 
 def _misspelt(error: SyntaxFailure, text: str) -> str:
-    """The word at the position, or the one before it, may be a keyword with a slip."""
+    """The word at the position, or the one before it, may be a misspelt keyword."""
     if error.position is None:
         return ""
     before = re.findall(r"\w+", text[:error.position - 1])[-1:]

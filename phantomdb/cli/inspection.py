@@ -1,7 +1,7 @@
 """`phantomdb inspect`: a database's tree by level, and each kind of file in readable form.
 
 Every subject is first gathered into plain values, which `--json` prints as they are, and then shown as tables. Files
-are only read, and no lock is taken; of a database that is open elsewhere one sees what its manifest said just now.
+are only read and no lock is taken, so for a database that is open elsewhere this shows the current manifest.
 """
 from __future__ import annotations
 
@@ -132,7 +132,7 @@ def describe_table(path: Path, limit: int) -> Facts:
 
 
 def value_of(kind: int, value: bytes) -> bytes | str:
-    """A value as it stands, or where a pointer leads."""
+    """The value itself, or where its pointer leads."""
     if kind != KIND_POINTER:
         return value
     from phantomdb.core._ext.storage.value_file import unpack_pointer
@@ -153,7 +153,7 @@ def describe_log(path: Path, limit: int) -> Facts:
     count = operation_count = 0
     for offset, lsn, commit_ts, durable_lsn, payload in segment:
         decoded = [{"kind": kind_name(kind), "slot": slot, "key": key, "value": value_of(kind, value)}
-                 for kind, slot, key, value in operations_of(commit_ts, payload)]
+                   for kind, slot, key, value in operations_of(commit_ts, payload)]
         count, operation_count = count + 1, operation_count + len(decoded)
         if len(records) < limit:
             records.append({"offset": offset, "lsn": lsn, "commit_ts": commit_ts, "durable_lsn": durable_lsn,
@@ -229,7 +229,7 @@ def show_file(path: Path, *, limit: int, as_json: bool) -> None:
 
 
 def show_rows(name: str, rows: list[Facts]) -> None:
-    """A list of like dictionaries as a table."""
+    """Prints dictionaries with the same keys as a table."""
     if not rows:
         print_facts({name: "none"})
         return

@@ -22,7 +22,7 @@ def stats(directory: Path, *, as_json: bool) -> None:
 
 
 def verify(directory: Path, *, as_json: bool) -> None:
-    """All damage there is: each on a line of standard error, and status 1."""
+    """Reports each damage on a line of standard error, and then exits with status 1."""
     from phantomdb.core.maintenance import verify as verify_database
 
     started = time.monotonic()
@@ -95,7 +95,7 @@ def copy(target: str, folder: Path, since: Path | None = None) -> None:
 
 
 def restore(backup: Path, folder: Path, moment: str | None) -> None:
-    """`moment`: an ISO date and time, of UTC unless it says otherwise. InvalidArgument."""
+    """`moment` is an ISO date and time, in UTC unless it has a zone. Raises InvalidArgument."""
     if moment is None:
         copy(str(backup), folder)
         return
@@ -103,8 +103,8 @@ def restore(backup: Path, folder: Path, moment: str | None) -> None:
     try:
         as_of = datetime.fromisoformat(moment)
     except ValueError:
-        raise InvalidArgument(f"{moment!r} is no moment: 2026-12-24T18:30:00, or 2026-12-24T18:30:00+01:00") from None
-    # What the backup still has counts, however long ago it was made.
+        raise InvalidArgument(f"{moment!r} is not a time: 2026-12-24T18:30:00, or 2026-12-24T18:30:00+01:00") from None
+    # Keep all history that the backup still has, however old it is.
     with phantomdb.open(backup, read_only=True, retention_s=KEPT_S) as db:
         restore_as_of(db, folder.absolute(), as_of)
     console().print(f"{folder} has what {backup} had at {moment}", markup=False)

@@ -1,4 +1,4 @@
-"""How keys, sizes and times are written, and tables and progress bars that turn plain where nobody watches."""
+"""Formatting of keys, sizes and times; tables and progress bars that turn plain without a terminal."""
 from __future__ import annotations
 
 import json
@@ -16,7 +16,7 @@ from rich.table import Table
 from phantomdb.cli.drawing import shown
 
 SHOWN_BYTES = 48                     # of a key or value in a table; JSON has all of it
-PLAIN_COLUMNS = 160                  # width where there is no terminal to ask
+PLAIN_COLUMNS = 160                  # the width without a terminal
 
 Facts = dict[str, Any]
 Report = Callable[[str, int, int], None]      # what is being done, bytes done, bytes in all
@@ -38,7 +38,7 @@ def short(data: bytes | str) -> str:
 
 
 def size(count: float) -> str:
-    """Bytes as people say them: 1.5 MiB."""
+    """A byte count for people: 1.5 MiB."""
     for unit in ("B", "KiB", "MiB", "GiB"):
         if count < 1024:
             return f"{count:.0f} {unit}" if unit == "B" else f"{count:.1f} {unit}"
@@ -64,7 +64,7 @@ def is_timestamp(column: str) -> bool:
 
 
 def cell(column: str, value: Any) -> str:
-    """A value as it stands in a table, by what its column is called."""
+    """A value as a table cell, formatted according to its column's name."""
     if isinstance(value, bytes):
         return short(value)
     if value is None or value == []:
@@ -88,7 +88,7 @@ def print_json(value: Any) -> None:
 
 
 def print_table(title: str, columns: list[str], rows: list[list[str]], *, note: str = "") -> None:
-    """Columns whose heading ends with ">" stand to the right."""
+    """Columns whose heading ends with ">" are right-aligned."""
     table = Table(title=title, title_justify="left", title_style="bold", caption=note or None, caption_justify="left",
                   box=None, pad_edge=False)
     for column in columns:
@@ -129,7 +129,7 @@ def progress(label: str) -> Iterator[Report]:
 
 
 class RowProgress:
-    """Rows and bytes of a transfer, told from any thread."""
+    """The progress of a transfer in rows and bytes. Any thread may report."""
 
     def __init__(self, bar: Progress, label: str, total_bytes: int | None) -> None:
         self.rows = self.bytes = 0

@@ -10,18 +10,18 @@ if TYPE_CHECKING:
     from phantomdb.cli.shell import Shell
 
 HINT = "pip install 'phantomdb[cli]' brings completion, colours and a history that lasts."
-WORDS = {"help": "\\?", "quit": "\\q", "exit": "\\q"}         # where a statement would begin
+WORDS = {"help": "\\?", "quit": "\\q", "exit": "\\q"}         # only at the start of a statement
 
 
 class PlainTerminal:
-    """As Terminal, line by line."""
+    """Like Terminal, but line by line."""
 
     def __init__(self) -> None:
         with contextlib.suppress(ImportError):
             import readline  # noqa: F401 - input() edits with it
 
     def read(self, shell: Shell) -> str | None:
-        """The next input; None at its end (Ctrl-D). KeyboardInterrupt."""
+        """The next input; None at its end (Ctrl-D). Raises KeyboardInterrupt."""
         lines: list[str] = []
         prompt = f"{shell.sql.session.name}{shell.state}> "
         try:
@@ -33,11 +33,11 @@ class PlainTerminal:
             return None
 
     def forget_names(self) -> None:
-        """There are none: nothing is completed."""
+        """Nothing to do: there is no completion."""
 
 
 def is_complete(text: str) -> bool:
-    """Whether Return ends it."""
+    """Whether Return submits this input."""
     if not text.strip() or text.lstrip().startswith("\\") or text.strip().lower() in WORDS:
         return True
     scanner = StatementScanner()

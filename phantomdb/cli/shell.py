@@ -41,12 +41,12 @@ if TYPE_CHECKING:
     from phantomdb.cli.terminal import Terminal
 
 T = TypeVar("T")
-INTERRUPT_INTERVAL_S = 0.1               # Ctrl-C is looked for so often
-INCLUDES_MAX = 50                        # of \i inside each other
-# After these the names of tables may be others.
+INTERRUPT_INTERVAL_S = 0.1               # between checks for Ctrl-C
+INCLUDES_MAX = 50                        # depth of nested \i
+# These statements may change which names exist.
 _DEFINING = ("CREATE", "ALTER", "DROP", "SET", "ROLLBACK", "IMPORT")
 _RIGHTS = re.compile(r"\s*(?:--[^\n]*\n\s*)*(GRANT|REVOKE|ALTER\s+DEFAULT\s+PRIVILEGES)\b", re.IGNORECASE)
-# Programs that run in PostgreSQL, which a dump brings before the rows.
+# Server-side programs, which a PostgreSQL dump defines before the rows.
 _PROGRAMS = re.compile(r"\s*(?:--[^\n]*\n\s*)*((?:CREATE|ALTER)\s+(?:OR\s+REPLACE\s+)?(?:CONSTRAINT\s+|EVENT\s+)?"
                        r"(?:FUNCTION|PROCEDURE|TRIGGER|AGGREGATE|RULE|POLICY))\b", re.IGNORECASE)
 
@@ -62,8 +62,8 @@ class CommandError(PhantomError):
 
 
 class Shell:
-    """The state of one shell. Results go to `output`, errors and notices to `errors`. `data`: what COPY FROM STDIN
-    reads; None: the lines that follow it."""
+    """The state of one shell. Results go to `output`, errors and notices to `errors`. COPY FROM STDIN reads `data`, or
+    if that is None, the lines that follow it."""
 
     def __init__(self, db: phantomdb.Database | RemoteDatabase, output: TextIO, errors: TextIO, *,
                  format_name: str = "table", terminal: Terminal | PlainTerminal | None = None,
@@ -82,7 +82,7 @@ class Shell:
     # ---------------------------------------------------------------- input
 
     def feed(self, line: str) -> None:
-        """A line, or some. PhantomError, KeyboardInterrupt, Leave."""
+        """Process one or more lines. Raises PhantomError, KeyboardInterrupt or Leave."""
         if self.collected is not None:
             if self.collected.add(line):
                 self.end_data()
@@ -99,7 +99,7 @@ class Shell:
             raise
 
     def finish(self) -> None:
-        """The end of the input: the last statement needs no semicolon, and data no mark."""
+        """Called at the end of the input: the last statement needs no semicolon, and COPY data no end marker."""
         if not self.scanner.is_blank:
             self.begin(self.scanner.take())
         self.scanner.clear()
@@ -107,9 +107,9 @@ class Shell:
             self.end_data()
 
     def include(self, path: str) -> None:
-        """The lines of a file."""
+        """Run the lines of a file."""
         if self.include_depth >= INCLUDES_MAX:
-            raise CommandError(f"\\i: more than {INCLUDES_MAX} files inside each other")
+            raise CommandError(f"\\i: more than {INCLUDES_MAX} nested files")
         pending, self.scanner = self.scanner, StatementScanner()
         self.include_depth += 1
         try:
@@ -126,10 +126,10 @@ class Shell:
     # ---------------------------------------------------------------- statements
 
     def begin(self, text: str) -> None:
-        """execute(), at once or when its data is there."""
+        """Execute the statement now, or once its COPY data has been read."""
         if self.collected is not None:
             self.forget_data()
-            raise CommandError("COPY FROM STDIN has its data in the next lines; nothing can stand behind it")
+            raise CommandError("COPY FROM STDIN reads its data from the next lines; nothing may follow it")
         copy = standard_copy(text) if self.data is None else None
         if copy is not None and copy.is_read:
             self.collected = Collected(text)
@@ -149,11 +149,11 @@ class Shell:
             self.execute(collected.text, file)
 
     def execute(self, text: str, data: IO[bytes] | None = None) -> None:
-        """Runs a statement and shows what it gives. `data`: what COPY FROM STDIN reads. PhantomError, its description
-        already shown."""
+        """Runs a statement and shows its result. `data` is what COPY FROM STDIN reads. A PhantomError is shown and then
+        raised."""
         self.last = text
-        if self.is_script and (rights := _RIGHTS.match(text)):           # a dump of PostgreSQL always has them
-            self.complain(f"NOTICE:  {rights[1].upper()} has no effect here: who may do what belongs to keys")
+        if self.is_script and (rights := _RIGHTS.match(text)):           # PostgreSQL's dumps always have them
+            self.complain(f"NOTICE:  {rights[1].upper()} has no effect here: permissions come from the roles of keys")
             return
         copy = standard_copy(text)
         files: list[Any] = []
@@ -166,7 +166,7 @@ class Shell:
         except PhantomError as error:
             if self.is_script and not self.sql.session.is_failed and (
                     isinstance(error, FeatureNotSupported | UndefinedFunction)) and (match := _PROGRAMS.match(text)):
-                self.complain(f"WARNING:  {' '.join(match[1].upper().split())} is passed over: {error}")
+                self.complain(f"WARNING:  {' '.join(match[1].upper().split())} is skipped: {error}")
                 return
             names = self.names() if isinstance(error, UndefinedFunction) else None
             self.complain(described(error, text, names.functions if names else ()))
@@ -191,7 +191,7 @@ class Shell:
         return result.tag, rows, result.row_count, list(self.sql.notices)
 
     def query(self, text: str, parameters: Sequence[Any] = ()) -> Rows:
-        """Rows for the shell's own use. In a transaction that failed, those of another session."""
+        """Rows for the shell's own use. In a failed transaction it uses another session."""
         sql = self.sql
         if sql.session.is_failed:
             sql = sql_session(self.db)
@@ -199,7 +199,7 @@ class Shell:
         return Rows(result.names, result.types, result.fetchall())
 
     def run(self, function: Callable[[], T]) -> T:
-        """Calls it in a thread; Ctrl-C meanwhile interrupts the statement."""
+        """Calls the function in a thread; Ctrl-C meanwhile interrupts the statement."""
         values: list[T] = []
         failures: list[BaseException] = []
         ended = threading.Event()
@@ -214,14 +214,14 @@ class Shell:
         with _interrupts() as pressed:
             threading.Thread(target=work, name="phantomdb-shell-statement", daemon=True).start()
             while not ended.wait(INTERRUPT_INTERVAL_S):
-                if pressed.is_set():                         # again and again: it may not have begun
+                if pressed.is_set():                         # repeatedly, as the statement may not have begun
                     self.sql.session.interrupt()
         if failures:
             raise failures[0]
         return values[0]
 
     def names(self) -> Names | None:
-        """Those of tables, columns and functions, for completion and hints; None: they cannot be read now."""
+        """The names of tables, columns and functions, for completion and hints; None if they cannot be read now."""
         from phantomdb.cli.catalog import names
         with contextlib.suppress(PhantomError):
             return names(self)
@@ -239,7 +239,7 @@ class Shell:
         return self.terminal is not None and self.output is self.standard_output
 
     def write(self, text: str) -> None:
-        """Some lines, through the pager where they are too many for the terminal."""
+        """Write text, through the pager if it does not fit the terminal."""
         if self.is_on_terminal and _is_long(text):
             page(text, self.output)
         else:
@@ -270,7 +270,7 @@ class Shell:
 def _interrupts() -> Iterator[threading.Event]:
     """Ctrl-C sets the event and raises nothing."""
     pressed = threading.Event()
-    if threading.current_thread() is not threading.main_thread():        # which alone gets signals
+    if threading.current_thread() is not threading.main_thread():        # only that one gets signals
         yield pressed
         return
     before = signal.signal(signal.SIGINT, lambda _number, _frame: pressed.set())
@@ -338,11 +338,11 @@ def keyboard() -> Terminal | PlainTerminal:
 
 
 def read_all(shell: Shell, texts: Iterable[Iterable[str]]) -> int:
-    """The lines of each text, up to the end or the first error."""
+    """Run the lines of each text, up to the end or the first error. Return the exit status."""
     try:
         for text in texts:
             for number, line in enumerate(text):
-                shell.feed(line if number else line.removeprefix("\ufeff"))             # Windows writes it
+                shell.feed(line if number else line.removeprefix("\ufeff"))             # a BOM from Windows
             shell.finish()
     except Leave:
         return 0
@@ -358,7 +358,7 @@ def read_all(shell: Shell, texts: Iterable[Iterable[str]]) -> int:
 
 
 def converse(shell: Shell) -> int:
-    """Prompt after prompt, whatever fails."""
+    """The interactive loop, which continues after any error."""
     terminal = shell.terminal
     assert terminal is not None
     shell.write(f"PhantomDB {phantomdb.__version__}, {shell.db.path}. \\? lists the commands, \\q leaves.")
@@ -381,7 +381,7 @@ def converse(shell: Shell) -> int:
         except KeyboardInterrupt:
             shell.scanner.clear()
             shell.forget_data()
-        except Exception:                # noqa: BLE001 - a defect of ours must not end what the user is at
+        except Exception:                # noqa: BLE001 - a bug of ours must not end the user's session
             traceback.print_exc(file=shell.errors)
 
 
@@ -394,7 +394,7 @@ def data_line() -> str:
 
 
 def complain_of(shell: Shell, error: Exception) -> None:
-    """Unless execute() has done so."""
+    """Show the error, unless execute() has done so."""
     if not getattr(error, "is_described", False):
         code = f"  [{error.code}]" if isinstance(error, PhantomError) else ""
         shell.complain(f"ERROR:  {error}{code}")
@@ -403,5 +403,5 @@ def complain_of(shell: Shell, error: Exception) -> None:
 def checked_format(name: str) -> str:
     from phantomdb.cli.drawing import FORMATS
     if name not in FORMATS:
-        raise InvalidArgument(f"there is no format {name}: say one of {', '.join(FORMATS)}")
+        raise InvalidArgument(f"there is no format {name}: use one of {', '.join(FORMATS)}")
     return name

@@ -3,8 +3,8 @@
     scanner.feed("select ';' -- one;\n")    nothing yet
     scanner.feed("from t; select 2;\n")     two statements
 
-This much of SQL's grammar, and no more, is known here: '...' with '' in it, E'...' with backslashes, "...",
-$tag$...$tag$, -- to the end of the line, /* ... */ inside each other.
+The scanner knows only this much of SQL's grammar: '...' with '' in it, E'...' with backslashes, "...", $tag$...$tag$,
+-- to the end of the line, and nested /* ... */.
 """
 from __future__ import annotations
 
@@ -23,25 +23,25 @@ class StatementScanner:
         self.clear()
 
     def clear(self) -> None:
-        """Forgets what is not ended."""
-        self._parts: list[str] = []      # what was given and is not ended
+        """Forgets the unfinished statement."""
+        self._parts: list[str] = []      # of the unfinished statement
         self._closing: re.Pattern[str] | None = None         # ends the quote or comment that is open
         self._is_escaping = False        # it is a quote with backslashes
         self._depth = 0                  # of block comments
 
     @property
     def pending(self) -> str:
-        """What was given and is not ended."""
+        """The text of the unfinished statement."""
         return "".join(self._parts)
 
     @property
     def is_blank(self) -> bool:
-        """Nothing but blanks and comments is pending."""
+        """Whether only blanks and comments are pending."""
         return self._closing is None and _BLANK.fullmatch(self.pending) is not None
 
     @property
     def is_quoted(self) -> bool:
-        """The end lies in a quote or a block comment."""
+        """Whether the text so far ends inside a quote or a block comment."""
         return self._closing is not None
 
     def feed(self, text: str) -> list[str]:
@@ -69,7 +69,7 @@ class StatementScanner:
         return statements
 
     def take(self) -> str:
-        """What is pending, as if it had ended."""
+        """Take the pending text as a statement."""
         text = self.pending.strip()
         self.clear()
         return text
@@ -91,7 +91,7 @@ class StatementScanner:
             self._closing = re.compile(re.escape(mark))
 
     def _close(self, text: str, at: int) -> int:
-        """Behind the end of the open quote or comment, or of a comment inside it; -1: not in this text."""
+        """The position after the end of the open quote or comment, or of a nested comment; -1: not in this text."""
         assert self._closing is not None
         match = self._closing.match(text, at) if self._is_escaping else self._closing.search(text, at)
         if match is None:

@@ -7,7 +7,8 @@ from phantomdb.client.folder import is_served
 
 
 def opened(target: str, *, create: bool = True) -> phantomdb.Database | RemoteDatabase:
-    """A folder that other programs share at the moment is shared with them. Errors of open() and connect()."""
+    """Connects to a URL, or to a folder that is currently shared; opens any other folder. Raises the errors of open()
+    and connect()."""
     if "://" in target or is_served(target):
         return phantomdb.connect(target)
     return phantomdb.open(target, create=create)

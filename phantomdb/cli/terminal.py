@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 _WORD = re.compile(r"\w*$")
 _QUALIFIED = re.compile(r"(\w+)\.(\w*)$")
-# What stands before the name of a table.
+# Keywords that precede a table name.
 _BEFORE_TABLE = re.compile(r"\b(from|join|into|update|table|truncate|analyze|references|copy|index\s(\w+\s+)?on)"
                            r"\s+\w*$", re.IGNORECASE)
 _ALIASED = re.compile(r"\b(?:from|join|update|into)\s+(\w+)(?:\s+(?:as\s+)?(\w+))?|,\s*(\w+)(?:\s+(?:as\s+)?(\w+))?",
@@ -39,7 +39,7 @@ _PATH_COMMANDS = ("\\i", "\\o")
 
 
 def history_path() -> Path:
-    """The file, in a folder that is made for this user alone."""
+    """The history file, in a folder that only this user can read."""
     folder = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state") / "phantomdb"
     folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     return folder / "history"
@@ -56,7 +56,7 @@ class Terminal:
             key_bindings=_bindings(), prompt_continuation=_continuation, enable_open_in_editor=True, **options)
 
     def read(self, shell: Shell) -> str | None:
-        """The next input; None at its end (Ctrl-D). KeyboardInterrupt."""
+        """The next input; None at its end (Ctrl-D). Raises KeyboardInterrupt."""
         if self.completer.names is None:
             self.completer.load(shell)
         try:
@@ -65,7 +65,7 @@ class Terminal:
             return None
 
     def forget_names(self) -> None:
-        """They are read again before the next prompt."""
+        """The names are read again before the next prompt."""
         self.completer.names = None
 
 
@@ -86,13 +86,13 @@ def _bindings() -> KeyBindings:
 
     @bindings.add("enter", filter=has_completions & completion_is_selected)
     def _take(event: KeyPressEvent) -> None:
-        event.current_buffer.complete_state = None           # the completion stands there already
+        event.current_buffer.complete_state = None           # the completion is already inserted
 
     return bindings
 
 
 class SqlCompleter(Completer):
-    """Commands, keywords, tables, columns, functions, by what stands before the cursor."""
+    """Completes commands, keywords, tables, columns and functions, depending on the text before the cursor."""
 
     def __init__(self) -> None:
         self.names: Names | None = None
@@ -144,19 +144,19 @@ class SqlCompleter(Completer):
         return list(self.names.columns) if self.names else []
 
     def _columns_of(self, name: str, text: str) -> list[str]:
-        """Of a table, or of what an alias in the text stands for."""
+        """The columns of a table, given its name or an alias in the text."""
         if self.names is None:
             return []
-        known = self.names.columns
-        return known.get(name.lower()) or known.get(_aliases(text).get(name.lower(), ""), [])
+        columns = self.names.columns
+        return columns.get(name.lower()) or columns.get(_aliases(text).get(name.lower(), ""), [])
 
     def _columns_in(self, text: str) -> list[str]:
-        """Of the tables that the statement names; of all, where it names none yet."""
+        """The columns of the tables that the statement names, or of all tables if it names none yet."""
         if self.names is None:
             return []
-        known = self.names.columns
-        used = [table for table in known if re.search(rf"\b{re.escape(table)}\b", text, re.IGNORECASE)]
-        return list(dict.fromkeys(name for table in used or known for name in known[table]))
+        columns = self.names.columns
+        used = [table for table in columns if re.search(rf"\b{re.escape(table)}\b", text, re.IGNORECASE)]
+        return list(dict.fromkeys(name for table in used or columns for name in columns[table]))
 
 
 def _aliases(text: str) -> dict[str, str]:
@@ -169,13 +169,13 @@ def _aliases(text: str) -> dict[str, str]:
 
 
 def _cased(words: Iterable[str], prefix: str) -> Iterable[str]:
-    """Keywords as the user types them."""
+    """The keywords in the case that the user types."""
     return words if prefix[:1].isupper() else (word.lower() for word in words)
 
 
 def _those(prefix: str, words: Iterable[str], what: str, *, is_whole: bool = False) -> Iterator[Completion]:
-    """Words that begin so."""
-    wanted = prefix.lower()
+    """Completions for the words with this prefix."""
+    lowered = prefix.lower()
     for word in words:
-        if word.lower().startswith(wanted) and (is_whole or word != prefix):
+        if word.lower().startswith(lowered) and (is_whole or word != prefix):
             yield Completion(word, -len(prefix), display_meta=what)

@@ -35,23 +35,23 @@ KINDS = ("csv", "jsonl", "parquet", "arrow", "excel", "text")
 _SUFFIXES = {".csv": "csv", ".tsv": "csv", ".jsonl": "jsonl", ".ndjson": "jsonl", ".parquet": "parquet",
              ".arrow": "arrow", ".feather": "arrow", ".ipc": "arrow", ".xlsx": "excel", ".json": "jsonl"}
 SHOWN_REFUSALS = 20
-RATED_ROWS = 1000                        # of fewer the time is that of the start
+RATED_ROWS = 1000                        # with fewer rows, start-up time distorts the rate
 
 
 def format_of(path: str, kind: str | None, *, delimiter: str | None = None, null: str | None = None,
               quote: str = '"', header: bool | None = None, encoding: str = "utf-8") -> FileFormat:
-    """How a file is written, by what was said, else by the end of its name. InvalidArgument."""
+    """The file's format, from the options or else from its extension. Raises InvalidArgument."""
     from phantomdb.core.query.transfer.files import encoding_named
     packed = Path(path).suffix.lower() in PACKED
     suffix = Path(Path(path).stem if packed else path).suffix.lower()
     name = kind or _SUFFIXES.get(suffix)
     if name is None:
-        raise InvalidArgument(f"the format of {path} is not known: say --format {', '.join(KINDS)}")
+        raise InvalidArgument(f"the format of {path} is not known: use --format {', '.join(KINDS)}")
     if name not in KINDS:
-        raise InvalidArgument(f"there is no format {name}: say --format {', '.join(KINDS)}")
+        raise InvalidArgument(f"there is no format {name}: use --format {', '.join(KINDS)}")
     is_text = name in ("csv", "text")
     if packed and name not in ("csv", "text", "jsonl"):
-        raise InvalidArgument(f"{name} is compressed by itself: leave {Path(path).suffix} out of the name")
+        raise InvalidArgument(f"{name} has its own compression: leave {Path(path).suffix} out of the name")
     if not is_text and (delimiter is not None or null is not None):
         raise InvalidArgument("--delimiter and --null go with the formats csv and text")
     if delimiter is None:
@@ -63,22 +63,22 @@ def format_of(path: str, kind: str | None, *, delimiter: str | None = None, null
 
 
 def mark_of(text: str | None) -> str | None:
-    """A character between or around cells, as it is typed. InvalidArgument."""
+    """The delimiter or quote character that an option stands for. Raises InvalidArgument."""
     mark = {"\\t": "\t", "tab": "\t"}.get(text or "", text)
     if mark is not None and (len(mark) != 1 or not mark.isascii() or mark in "\r\n"):
-        raise InvalidArgument("--delimiter and --quote are one ASCII character each (\\t is a tab)")
+        raise InvalidArgument("--delimiter and --quote must be one ASCII character each (\\t is a tab)")
     return mark
 
 
 def pace(rows: int, size_bytes: int, seconds: float) -> str:
-    """How long it took, and how fast it was where that says something."""
+    """The duration, with the rates if there were enough rows."""
     if rows < RATED_ROWS:
         return f"{seconds:.2f} s"
     return f"{seconds:.2f} s ({rows / seconds:,.0f} rows/s, {size_bytes / 1e6 / seconds:,.1f} MB/s)"
 
 
 def table_name(path: str) -> str:
-    """The name of a file as one of a table: my flights-2013.csv.gz is my_flights_2013."""
+    """A table name from a file name: my flights-2013.csv.gz becomes my_flights_2013."""
     from phantomdb.core.query.transfer.recognition import COMPRESSED
     stem = Path(path).stem if Path(path).suffix.lower() in COMPRESSED else path
     return re.sub(r"\W+", "_", Path(stem).stem.lower()).strip("_") or "imported"
@@ -87,7 +87,7 @@ def table_name(path: str) -> str:
 # -------------------------------------------------------------------- import
 
 def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
-    """Exit status 1 when rows were refused, or an error. `is_named`: whether somebody has said the table."""
+    """Exits with status 1 if rows were refused. `is_named`: whether the user has named the table."""
     if not is_named and Path(job.path).is_file() and (tables := _tables_of(job)):
         for name in tables:
             takes_key = job.mode in (None, "create") and not job.primary_key
@@ -113,7 +113,7 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
             from phantomdb.client.files import import_
             log = Path(f"{job.path}-wal")
             if log.exists() and log.stat().st_size:          # only the file itself is sent
-                raise InvalidArgument(f"what was changed last is in {log.name}: end the program that uses it, or say "
+                raise InvalidArgument(f"the latest changes are in {log.name}: end the program that uses it, or run "
                                       "sqlite3 FILE 'PRAGMA wal_checkpoint(TRUNCATE)'")
             with row_progress("sending", Path(job.path).stat().st_size) as progress:
                 done = import_(db._connections.of_thread(), file, job, progress.set_bytes)
@@ -133,7 +133,7 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
         print(f"{rows_text(done.rows)} imported into {shown(str(job.name))} in "
               f"{pace(done.rows, done.bytes, done.seconds)}")
         if done.refused:
-            fail(f"{rows_text(len(done.refused))} refused: mend what is named above, and import that with --append")
+            fail(f"{rows_text(len(done.refused))} refused: fix the rows named above, and import them with --append")
             raise typer.Exit(EXIT_FAILED)
 
 
@@ -143,7 +143,7 @@ def _key_of(path: str, table: str) -> list[str]:
 
 
 def _tables_of(job: Import) -> list[str]:
-    """Of a database of SQLite: what is imported, each table under its own name."""
+    """The tables to import from a SQLite database, each under its own name; empty for other files."""
     from phantomdb.core.query.transfer import sqlite_files
     with open(job.path, "rb") as file:
         if file.read(len(sqlite_files.MAGIC)) != sqlite_files.MAGIC:
@@ -153,7 +153,7 @@ def _tables_of(job: Import) -> list[str]:
 
 @contextmanager
 def _target(target: str, job: Import) -> Iterator[str]:
-    """The database. A trial makes none."""
+    """The database to use. A dry run does not create it."""
     if job.is_trial and "://" not in target and not Path(target).exists():
         with tempfile.TemporaryDirectory() as folder:
             yield folder
@@ -162,7 +162,7 @@ def _target(target: str, job: Import) -> Iterator[str]:
 
 
 def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import) -> int:
-    """A script of SQL, as pg_dump writes it. The exit status."""
+    """Run a SQL script, such as pg_dump writes; return the exit status."""
     from phantomdb.cli.shell import Shell, read_all
     from phantomdb.core.query.transfer.recognition import recognized
     from phantomdb.core.query.transfer.source import option_of_command
@@ -180,7 +180,7 @@ def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import) -> int:
     if status == 0:
         print(f"{shown(job.file_name)}: all its statements were run")
     else:
-        fail(f"{job.file_name} ends there; the statements before are done")
+        fail(f"{job.file_name} stopped there; the statements before it were run")
     return status
 
 
@@ -202,7 +202,7 @@ def _piped(file: IO[bytes], spooled: Callable[[IO[bytes]], AbstractContextManage
 # -------------------------------------------------------------------- export
 
 def export(source: str, what: str, target: str, form: FileFormat) -> None:
-    """A table by its name, or a query."""
+    """Export a table, given by name, or a query."""
     started = time.perf_counter()
     is_file = target != "-"
     with opened(source, create=False) as db, row_progress("exporting") as progress, \

@@ -5,7 +5,7 @@
         async with db.transaction() as txn:
             await txn.sql("UPDATE item SET id = 2")
 
-Calls run in threads, each with a connection of its own. When a task is cancelled, the server stops what runs for it.
+Calls run in threads, each with its own connection. When a task is cancelled, the server stops its running call.
 """
 from __future__ import annotations
 
@@ -33,8 +33,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 THREADS_MAX = 64                         # calls at a time; others wait
-STOP_TIMEOUT_S = 10.0                    # of a call whose task was cancelled
-STOP_INTERVAL_S = 0.1                    # between two times that it is asked to end
+STOP_TIMEOUT_S = 10.0                    # the wait for a cancelled call to stop
+STOP_INTERVAL_S = 0.1                    # between two attempts to stop it
 PAGE_DOCUMENTS = 1000
 
 
@@ -43,11 +43,11 @@ class Interruptible(Protocol):
 
 
 class _Call:
-    """One that runs in a thread, which has others before and after it."""
+    """A call that runs in a pool thread, and can be stopped without hitting that thread's other calls."""
 
     def __init__(self, connection: Callable[[], Interruptible] | None, call: Callable[[], Any]) -> None:
         self._connection, self._call = connection, call
-        self._mutex = threading.Lock()                       # held while it is stopped, so that no other call is
+        self._mutex = threading.Lock()                       # held while stopping, so that no later call is hit
         self._used: Interruptible | None = None
 
     def run(self) -> Any:
@@ -60,7 +60,7 @@ class _Call:
                 self._used = None
 
     def stop(self) -> None:
-        if self._mutex.acquire(blocking=False):              # else it begins or ends just now
+        if self._mutex.acquire(blocking=False):              # otherwise it is just starting or ending
             try:
                 if self._used is not None:
                     self._used.interrupt()
@@ -69,14 +69,14 @@ class _Call:
 
 
 class Threads:
-    """Where calls run."""
+    """The thread pool in which calls run."""
 
     def __init__(self, count: int = THREADS_MAX) -> None:
         self._executor = ThreadPoolExecutor(count, "phantomdb-aio")
 
     async def run(self, connection: Callable[[], Interruptible] | None, call: Callable[..., T], *arguments: Any,
                   **named: Any) -> T:
-        """What the call gives. `connection`: of the thread or the transaction, on which it is stopped."""
+        """Await the call's result. `connection` returns what to interrupt if the task is cancelled."""
         work = _Call(connection, functools.partial(call, *arguments, **named))
         waiting: Future[T] = self._executor.submit(work.run)
         running = asyncio.wrap_future(waiting)
@@ -92,18 +92,19 @@ class Threads:
 
 
 async def _stopped(call: _Call, running: asyncio.Future[Any]) -> None:
-    """Waits until it has ended. It may have been between two questions to the server, so it is asked several times."""
+    """Stop the call and wait for its end. It may be between two requests to the server, so it is interrupted
+    repeatedly."""
     loop = asyncio.get_running_loop()
     deadline = loop.time() + STOP_TIMEOUT_S
     while not running.done() and loop.time() < deadline:
         call.stop()
         await asyncio.wait([running], timeout=STOP_INTERVAL_S)
     if running.done() and not running.cancelled():
-        running.exception()                                  # nobody else asks for it
+        running.exception()                                  # so that asyncio does not log it
 
 
 class _Coroutines:
-    """Those that a thread waits for."""
+    """The coroutines that a thread waits for."""
 
     def __init__(self, running: list[Any]) -> None:
         self._running = running
@@ -114,7 +115,7 @@ class _Coroutines:
 
 
 class Awaited:
-    """The methods of an object, each awaited; those that give an iterator give a list."""
+    """Makes an object's methods awaitable; those that return an iterator return a list instead."""
 
     def __init__(self, target: Any, threads: Threads, connection: Callable[[], Connection]) -> None:
         self._target, self._threads, self._connection = target, threads, connection
@@ -138,7 +139,7 @@ def _listed(method: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
 
 class AwaitedCollection(Awaited):
     def find(self, *arguments: Any, **named: Any) -> AwaitedCursor:
-        """As of a collection of phantomdb.connect()."""
+        """Like find() of a collection of phantomdb.connect()."""
         return AwaitedCursor(self._target.find(*arguments, **named))
 
     def watch(self, *arguments: Any, **named: Any) -> AsyncIterator[dict[str, Any]]:
@@ -160,7 +161,7 @@ class AwaitedDocuments(Awaited):
 
 
 async def each(subscribe: Callable[[], Any]) -> AsyncIterator[Any]:
-    """What a subscription gives, as it comes."""
+    """Yields a subscription's items as they come."""
     thread = Threads(1)                                      # it waits most of the time
     try:
         subscription = await thread.run(None, subscribe)
@@ -197,7 +198,7 @@ class AwaitedCursor:
         return call
 
     async def __aiter__(self) -> AsyncIterator[dict[str, Any]]:
-        thread = Threads(1)                                  # its connection has the rest of the documents
+        thread = Threads(1)                                  # one thread, as its connection holds the cursor
         try:
             while page := await thread.run(None, lambda: list(islice(self._cursor, PAGE_DOCUMENTS))):
                 for document in page:
@@ -296,7 +297,7 @@ def _awaited(name: str) -> Callable[..., Awaitable[Any]]:
 
 
 class AsyncDatabase(AwaitedQueryMethods):
-    """Made by phantomdb.aio.connect(); to be entered."""
+    """Made by phantomdb.aio.connect(); use it with `async with`."""
 
     def __init__(self, target: str | os.PathLike[str], key: str) -> None:
         self._threads = Threads()
@@ -319,7 +320,7 @@ class AsyncDatabase(AwaitedQueryMethods):
 
     async def run(self, function: Callable[[AsyncTransaction], Awaitable[T]], *,
                   isolation: Isolation = "serializable", timeout_s: float = RUN_TIMEOUT_S) -> T:
-        """Awaits `function(txn)` in a transaction, again after a conflict; as run() of phantomdb.connect()."""
+        """Awaits `function(txn)` in a transaction, and retries after a conflict, like run() of phantomdb.connect()."""
         loop = asyncio.get_running_loop()
         begun: list[Any] = []
 
@@ -335,7 +336,7 @@ class AsyncDatabase(AwaitedQueryMethods):
             result: T = begun[-1].result()
             return result
 
-        thread = Threads(1)                                  # it waits, and may not take another one's place
+        thread = Threads(1)                                  # it only waits, and must not occupy the pool
         try:
             return await thread.run(lambda: _Coroutines(begun), self._target.run, work, isolation=isolation,
                                     timeout_s=timeout_s)
@@ -363,7 +364,7 @@ class AsyncDatabase(AwaitedQueryMethods):
 
     @property
     def timestamp(self) -> Awaitable[int]:
-        """await db.timestamp: of the newest visible commit"""
+        """await db.timestamp: the timestamp of the newest visible commit"""
         return self._threads.run(self._connection, lambda: self._target.timestamp)
 
     for _name in ("list_collection_names", "stats", "sync", "flush", "compact", "verify", "checkpoint", "outcome"):
@@ -372,7 +373,7 @@ class AsyncDatabase(AwaitedQueryMethods):
 
     def __getattr__(self, name: str) -> Any:
         if name == "_target":
-            raise AttributeError("connect() is to be entered: async with phantomdb.aio.connect(...) as db")
+            raise AttributeError("connect() must be entered first: async with phantomdb.aio.connect(...) as db")
         return getattr(self._target, name)                   # AttributeError, and what to use instead
 
 

@@ -1,9 +1,9 @@
-"""Sessions at a server: calls go out, answers come back in their order.
+"""Sessions at a server: calls go out, and answers come back in the same order.
 
-    Link           one socket on which ZeroMQ's protocol is spoken (link.py)
-    Connection     a session. When its link breaks it goes on with another: what has no answer yet is sent again, with
-                   the number it had, and takes effect once. servers.py says where to
-    Connections    those of a client: one for each thread, and for each transaction
+    Link              one socket that speaks ZeroMQ's protocol (link.py)
+    ServerConnection  a session. When its link breaks it continues on another, which servers.py picks: an unanswered
+                      call is resent under the same number, and takes effect once
+    Connections       all of one client: one for each thread and each transaction
 """
 from __future__ import annotations
 
@@ -25,15 +25,15 @@ if TYPE_CHECKING:
     from phantomdb.client.servers import Target
 
 VERSION = 1                              # of the protocol
-HINTS_MAX = 5                            # from server to server
-ELECTION_TIMEOUT_S = 5.0                 # in which one of them leads
+HINTS_MAX = 5                            # redirects before pausing between them
+ELECTION_TIMEOUT_S = 5.0                 # for finding a leader
 FIRST_TIMEOUT_S = 5.0                    # for a folder's server that is being replaced
 GO_ON_TIMEOUT_S = 30.0                   # for a server that was lost in the middle of a call
-LOSSES_MAX = 5                           # of one call: it may be what ends the server
+LOSSES_MAX = 5                           # retries of one call, which may be what kills the server
 PAUSE_S, LONGEST_PAUSE_S = 0.05, 1.0
 SESSION_BYTES = 16
 
-_OF_THE_LINK = frozenset(("next", "forget", "item", "mark", "rollback_to"))      # these name things that went with it
+_OF_THE_LINK = frozenset(("next", "forget", "item", "mark", "rollback_to"))      # these refer to state of the lost link
 _READING = frozenset(("find", "explain", "timestamp", "subscribe", "outcome", "begin", "isolation", "database",
                       "upload", "download", "export"))
 _READING_SQL = re.compile(r"\s*(select|values|table|show|explain)\b", re.IGNORECASE)
@@ -42,7 +42,7 @@ _COMMITTED = ["rows", None, None, None, "COMMIT", -1, None, (), 0, None]
 
 
 class Connection:
-    """For one call at a time: other threads wait, as those that go on reading a result of this one."""
+    """Runs one call at a time. Other threads wait, such as those that read the further pages of a result."""
 
     def __init__(self, target: Target) -> None:
         self._target = target
@@ -51,18 +51,19 @@ class Connection:
         self._turn = threading.RLock()                       # held while a call runs
         self.is_calling = False                              # with or without a link
         self._link: Link | None = None
-        self.isolation: str | None = None                    # of transactions that BEGIN begins
-        self.settings: dict[str, str] = {}                   # of SET, outside of transactions
+        self.isolation: str | None = None                    # for transactions that BEGIN starts
+        self.settings: dict[str, str] = {}                   # made by SET outside transactions
         self.texts: dict[str, tuple[int, Any, Any]] = {}     # statement -> its number, names and types
         self.notices: Sequence[str] = ()                     # of the last SQL
-        self.state = 0                                       # of the session: 1 in a transaction, 2 in a failed one;
-        self._running = 0                                    # and 4 when it has a temporary table or the like
-        self._is_sent = False                                # that call, or a part of it
+        # 1: in a transaction, 2: in a failed one; plus 4 if the session has a temporary table or the like
+        self.state = 0
+        self._running = 0                                    # the number of the call that awaits its answer
+        self._is_sent = False                                # whether any part of that call was sent
         self.is_inside = False                               # in a transaction of the call "begin"
-        self.was_interrupted = False                         # the last call: what it has done is not known
+        self.was_interrupted = False                         # the last call's outcome is unknown
         self.forgotten: list[int] = []                       # results that were dropped before their end
         self.is_open = True
-        self.is_forked = False                               # it was the parent's
+        self.is_forked = False                               # it belongs to the parent process
         try:
             self._connect()
         except BaseException:
@@ -72,7 +73,7 @@ class Connection:
     # ---------------------------------------------------------------- the link
 
     def _connect(self) -> None:
-        """ConnectionLost; Unauthorized and other errors that the server tells of."""
+        """Raises ConnectionLost, and the server's errors such as Unauthorized."""
         if not self.is_open:
             raise DatabaseClosed
         self.texts.clear()
@@ -94,9 +95,9 @@ class Connection:
                 self._move(error)
                 if time.monotonic() > deadline:
                     raise ConnectionLost(f"no server takes calls: {error}") from None
-                if hints >= HINTS_MAX:                       # they name one that is gone, or each other
+                if hints >= HINTS_MAX:                       # they name a dead leader, or each other
                     time.sleep(PAUSE_S)
-            except BaseException:                            # Ctrl-C among them: there may be no session
+            except BaseException:                            # including Ctrl-C: there may be no session yet
                 self._disconnect()
                 raise
             else:
@@ -105,7 +106,7 @@ class Connection:
                 return
 
     def _move(self, error: NotLeader) -> None:
-        """To the server that was named, or to the next one."""
+        """Switch to the leader that the error names, or else to the next server."""
         link = self._link
         self._disconnect()
         if error.leader:
@@ -122,7 +123,7 @@ class Connection:
         message, link = [number, name, *arguments], self._link
         if link is None:
             if self.is_forked:
-                raise ForkedProcess("this was begun by the parent process, and goes on there: begin another one here")
+                raise ForkedProcess("this belongs to the parent process, and continues there: begin a new one here")
             raise ConnectionLost
         self._is_sent = True
         try:
@@ -145,7 +146,7 @@ class Connection:
         if answer[1] == "error":
             self.state = answer[2].get("state", 0)
             error = error_of(answer[2])
-            if isinstance(error, CommitUnknown):             # of a cluster without a majority
+            if isinstance(error, CommitUnknown):             # from a cluster without a majority
                 error.id = f"{self._identity.hex()}-{number}"
             raise error
         return answer[1:]
@@ -153,15 +154,15 @@ class Connection:
     # ---------------------------------------------------------------- calls
 
     def call(self, name: str, *arguments: Any) -> list[Any]:
-        """What the server answers, without the number: a status and what belongs to it. The errors it tells of;
-        KeyboardInterrupt and what other signals' handlers raise, after the server has stopped. When the server was
-        lost, and does not come back for long: ConnectionLost, CommitUnknown; TransactionLost at once, if there was
-        one."""
+        """The server's answer without the call's number: a status and its fields. Raises the server's errors.
+        KeyboardInterrupt and other exceptions of signal handlers are raised after the server has stopped the call. If
+        the server is lost and does not return in time, raises ConnectionLost or CommitUnknown; an open transaction
+        raises TransactionLost at once."""
         try:
             with self._turn:
-                if self.is_calling:                         # the turn is this thread's already
-                    raise InvalidArgument("the handler of a signal has interrupted a call, and cannot make another one "
-                                          "in the same transaction or session")
+                if self.is_calling:                          # this thread already holds the lock
+                    raise InvalidArgument("a signal handler has interrupted a call, and cannot make another one in the "
+                                          "same transaction or session")
                 self.is_calling = True
                 try:
                     return self._called(name, arguments)
@@ -185,7 +186,7 @@ class Connection:
             return self._go_on(ConnectionLost(str(error)), number, name, arguments)
 
     def is_calling_here(self) -> bool:
-        """Whether this thread waits for an answer: then the handler of a signal has interrupted it."""
+        """Whether this thread is waiting for an answer, which means that a signal handler has interrupted it."""
         if not self.is_calling or not self._turn.acquire(blocking=False):
             return False
         try:
@@ -194,9 +195,9 @@ class Connection:
             self._turn.release()
 
     def _go_on(self, lost: ConnectionLost, number: int, name: str, arguments: Sequence[Any]) -> list[Any]:
-        """The call once more, at a server that has come back, or another one."""
-        if name == "run":                                    # a statement by the number it had there
-            name, arguments = "sql", (next(text for text, known in self.texts.items() if known[0] == arguments[0]),
+        """Repeat the call at the restarted server or at another one, if that is safe."""
+        if name == "run":                                    # the statement's number was lost with the link
+            name, arguments = "sql", (next(text for text, cached in self.texts.items() if cached[0] == arguments[0]),
                                       *arguments[1:])
         state, self.state = self.state, 0
         is_inside, self.is_inside = self.is_inside, False
@@ -215,8 +216,8 @@ class Connection:
         return self._again(lost, number, name, arguments)
 
     def with_rest(self, first: list[Any] | bytes, rest: int | None, text: str, parameters: Any) -> list[Any]:
-        """The rows of a statement with those that were not in its answer, or the streams of Arrow that have them; from
-        the beginning, if the server is lost meanwhile and the statement only reads."""
+        """All rows of a statement, or their Arrow streams, including the remaining pages. If the server is lost
+        meanwhile and the statement only reads, it starts again."""
         rows, losses = _listed(first), 0
         while rest is not None:
             try:
@@ -232,7 +233,7 @@ class Connection:
         return rows
 
     def _again(self, lost: ConnectionLost, number: int, name: str, arguments: Sequence[Any]) -> list[Any]:
-        """Until there is an answer, or hope is gone."""
+        """Reconnect and resend until there is an answer, or the time or the retries run out."""
         only_reads = name in _READING or (name == "sql" and _READING_SQL.match(arguments[0]) is not None)
         deadline, pause_s, losses, is_sent = time.monotonic() + GO_ON_TIMEOUT_S, PAUSE_S, 0, self._is_sent
         while losses < LOSSES_MAX:
@@ -263,7 +264,8 @@ class Connection:
         return unknown
 
     def _committed(self, lost: ConnectionLost, number: int) -> int:
-        """When the transaction was committed whose end was on its way. TransactionLost: it was not."""
+        """The commit timestamp of the transaction whose commit was in flight. Raises TransactionLost if it was not
+        committed."""
         try:
             committed: int | None = self._again(lost, next(self._numbers), "outcome", (self._identity, number))[1]
         except ConnectionLost:
@@ -273,14 +275,14 @@ class Connection:
         return committed
 
     def interrupt(self) -> None:
-        """From any thread: stops what runs, if anything does; whoever waits for it gets the error."""
+        """Stop the running call, if any; its caller gets the error. Any thread may call this."""
         if (number := self._running) and (link := self._link) is not None:
             with contextlib.suppress(ConnectionLost):
                 link.send([0, "cancel", number])
 
     def _cancel(self, link: Link, number: int) -> None:
-        """Stops what runs, and waits until it has: the connection goes on. Unless the call may not have been sent,
-        there is no session yet, or the answer may be lost."""
+        """Stop the running call and wait for its answer, so that the connection stays usable. Disconnect instead if the
+        call may not have been sent, there is no session yet, or the answer may be lost."""
         if not number or self._running != number or not link.is_whole:
             self._disconnect()
             return
@@ -293,14 +295,14 @@ class Connection:
             self._disconnect()
 
     def close(self) -> None:
-        """From any thread: who waits for an answer gets ConnectionLost."""
+        """Any thread may call this; a waiting call gets ConnectionLost."""
         self.is_open = False
         if (link := self._link) is not None:
             link.hang_up()
         self._let_go()
 
     def _let_go(self) -> None:
-        """Of the socket, unless a call still reads it: that does it then."""
+        """Close the socket, unless a call is still reading it: that call then closes it."""
         if self._turn.acquire(blocking=False):
             try:
                 if not self.is_calling:
@@ -310,15 +312,15 @@ class Connection:
 
     def leave_to_parent(self) -> None:
         """In a child made by fork."""
-        self._turn = threading.RLock()                       # a thread that is not here may have held it
+        self._turn = threading.RLock()                       # a thread of the parent may have held it
         self.is_calling = self.is_open = False
         self.is_forked = True
         link, self._link = self._link, None
         if link is not None:
-            link.socket.close()                              # to hang up would end the parent's, too
+            link.socket.close()                              # shutdown() would end the parent's connection too
 
     def __del__(self) -> None:
-        if getattr(self, "_link", None) is not None:         # of a thread that has ended: the server hears of it
+        if getattr(self, "_link", None) is not None:         # its thread has ended: let the server know
             self._disconnect()
 
 
@@ -327,16 +329,16 @@ def _listed(page: list[Any] | bytes) -> list[Any]:
 
 
 class Connections:
-    """Of one client: each thread has its own, and transactions take one for themselves."""
+    """The connections of one client: each thread has its own, and each transaction takes one."""
 
     def __init__(self, target: Target) -> None:
         self.target = target
         self._threads = threading.local()
         self._mutex = threading.Lock()
-        self._idle: list[Connection] = []                    # guarded by the mutex, as all of them
+        self._idle: list[Connection] = []                    # the mutex guards this and `_all`
         self._all: weakref.WeakSet[Connection] = weakref.WeakSet()
         self.is_closed = False
-        self.tables: set[str] = set()                        # names that are no collections, as far as is known
+        self.tables: set[str] = set()                        # names known to be tables, not collections
         _clients.add(self)
 
     def of_thread(self) -> Connection:
@@ -344,11 +346,11 @@ class Connections:
         if connection is None or not connection.is_open:
             connection = self._threads.connection = self.take()
         elif connection.is_calling and connection.is_calling_here():
-            return self.take()                               # for the handler of a signal alone
+            return self.take()                               # a separate one for the signal handler
         return connection
 
     def take(self) -> Connection:
-        """One for the caller alone; give_back() or close it."""
+        """A connection for the caller alone, who must give_back() or close it."""
         self._require()
         with self._mutex:
             while self._idle:
@@ -370,7 +372,7 @@ class Connections:
             raise DatabaseClosed
 
     def _new_connection(self) -> Connection:
-        """A server that is being killed may still let somebody in: then another is looked for, or started."""
+        """A dying server may still accept a connection; then another server is found or started."""
         deadline_s = time.monotonic() + (FIRST_TIMEOUT_S if self.target.is_folder else 0.0)
         while True:
             try:
@@ -391,8 +393,9 @@ class Connections:
                 connection.close()
 
     def _leave_to_parent(self) -> None:
-        """In a child made by fork: all connections are its parent's. To close them here tells the server nothing."""
-        self._mutex = threading.Lock()                       # a thread that is not here may have held it
+        """In a child made by fork: all connections belong to the parent. Closing them here does not affect the
+        server."""
+        self._mutex = threading.Lock()                       # a thread of the parent may have held it
         self.target.servers.forked()
         self._idle.clear()
         for connection in list(self._all):

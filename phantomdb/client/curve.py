@@ -1,4 +1,4 @@
-"""Encryption of a connection as ZeroMQ has it: CURVE (RFC 26), for both sides.
+"""ZeroMQ's encryption, CURVE (RFC 26), for both sides of a connection.
 
     client                                              server, whose long-term public key S the client knows
     HELLO     C', box of zeros (C' -> S)           -->
@@ -7,8 +7,9 @@
                                                    <--  READY     box of its properties (S' -> C')
     MESSAGE   box of flags and the body            <->  MESSAGE
 
-C', S' are made for the connection and forgotten with it, so what was recorded cannot be read later, even by who has got
-hold of S. Who the client is tells its key inside, in `hello`. All cryptography is libsodium's.
+C' and S' are generated for each connection and discarded with it, so recorded traffic cannot be decrypted later, even
+with the server's secret key. The client identifies itself inside the channel, by the API key in `hello`. All
+cryptography is libsodium's.
 """
 from __future__ import annotations
 
@@ -32,15 +33,15 @@ _MORE, _COMMAND = 1, 2                   # of a message's flags inside the box
 
 
 class WrongServerKey(PhantomError):
-    """What answers has another key than the URL says."""
+    """The server's key differs from the one in the URL."""
 
     code = "wrong_server_key"
-    advice = ("the server has another key than ?server= in the URL says: phantomdb serve shows the right one; if that "
-              "has not changed, somebody else answers there")
+    advice = ("the server's key differs from ?server= in the URL: phantomdb serve shows the right one; if that has "
+              "not changed, a different server is answering")
 
 
 def new_key() -> bytes:
-    """A secret one."""
+    """A new secret key."""
     return os.urandom(KEY_BYTES)
 
 
@@ -50,31 +51,31 @@ def public_key(secret: bytes) -> bytes:
 
 
 def written(key: bytes) -> str:
-    """As it stands in a URL."""
+    """The key as it is written in a URL."""
     return base64.urlsafe_b64encode(key).decode().rstrip("=")
 
 
 def read(text: str) -> bytes:
-    """InvalidArgument."""
+    """Decode a key from a URL. Raises InvalidArgument."""
     try:
         key = base64.urlsafe_b64decode(text + "=")
     except (binascii.Error, ValueError):
         key = b""
     if len(key) != KEY_BYTES:
-        raise InvalidArgument(f"{text!r} is no key of a server: phantomdb serve shows it, 43 letters and digits")
+        raise InvalidArgument(f"{text!r} is not a server's key: phantomdb serve shows it, 43 letters and digits")
     return key
 
 
 class Channel:
-    """Messages, once keys are agreed upon. One thread at a time seals, one opens."""
+    """Encrypts and decrypts messages after the handshake. One thread at a time may seal, and one may open."""
 
     def __init__(self, secret: bytes, other: bytes, sent: bytes, received: bytes) -> None:
         from nacl.bindings import crypto_box_afternm, crypto_box_beforenm, crypto_box_open_afternm
         self._seal: Callable[..., bytes] = crypto_box_afternm
         self._open: Callable[..., bytes] = crypto_box_open_afternm
         self._shared = crypto_box_beforenm(other, secret)
-        self._sent, self._received = sent, received          # how nonces begin
-        self._sent_count, self._received_count = 2, 1        # as far as the handshake may have come
+        self._sent, self._received = sent, received          # prefixes of the nonces
+        self._sent_count, self._received_count = 2, 1        # the highest nonces that the handshake uses
 
     def sealed(self, body: bytes, *, is_command: bool = False) -> bytes:
         """The frame of a message."""
@@ -84,7 +85,7 @@ class Channel:
             bytes((_COMMAND if is_command else 0,)) + body, self._sent + nonce, self._shared))
 
     def opened(self, frame: bytes) -> tuple[bool, bytes]:
-        """(whether it is a command, the body). CorruptionError: it is not the other side's, or comes again."""
+        """(whether it is a command, the body). Raises CorruptionError if the frame is forged or replayed."""
         nonce = frame[8:16]
         count = int.from_bytes(nonce, "big")
         if not frame.startswith(_MESSAGE) or len(nonce) < 8 or count <= self._received_count:
@@ -92,17 +93,17 @@ class Channel:
         body = _opened(self._open, frame[16:], self._received + nonce, self._shared)
         self._received_count = count
         if not body or (body[0] & _MORE and len(body) > 1):
-            raise CorruptionError("a message has one part")
+            raise CorruptionError("a message must have one part")
         return body[0] != 0, body[1:]                        # an empty part before it is REQ's delimiter, as a command
 
 
 def _opened(opening: Callable[..., bytes], *arguments: bytes) -> bytes:
-    """CorruptionError."""
+    """Raises CorruptionError if the box cannot be opened."""
     from nacl.exceptions import CryptoError
     try:
         return opening(*arguments)
     except (CryptoError, ValueError, TypeError):
-        raise CorruptionError("an encrypted message was changed on its way, or is for somebody else") from None
+        raise CorruptionError("an encrypted message was changed in transit, or is for another recipient") from None
 
 
 class Client:
@@ -121,7 +122,7 @@ class Client:
             bytes(64), b"CurveZMQHELLO---" + nonce, self._server, self._secret))
 
     def initiate(self, welcome: bytes) -> bytes:
-        """WrongServerKey, CorruptionError."""
+        """Raises WrongServerKey or CorruptionError."""
         from nacl.bindings import crypto_box, crypto_box_open
         _refused(welcome)
         if not welcome.startswith(_WELCOME) or len(welcome) != _WELCOME_BYTES:
@@ -135,7 +136,7 @@ class Client:
             public_key(own) + vouch + frames.properties(b"DEALER"), b"CurveZMQINITIATE" + nonce, other, self._secret))
 
     def channel(self, ready: bytes) -> Channel:
-        """CorruptionError."""
+        """Raises CorruptionError if READY is not valid."""
         _refused(ready)
         channel = self._channel
         if not ready.startswith(_READY) or channel is None:
@@ -159,11 +160,11 @@ class Server:
         self.channel: Channel | None = None
 
     def answer(self, command: bytes) -> bytes:
-        """To HELLO, then to INITIATE, after which there is the channel. CorruptionError."""
+        """Answer HELLO, then INITIATE, after which `channel` is set. Raises CorruptionError."""
         return self._initiated(command) if self._cookie else self._greeted(command)
 
     def refusal(self) -> bytes:
-        """For a client with another key of this server."""
+        """The answer to a client that has the wrong server key."""
         return frames.command(_ERROR + b"\x03400")
 
     def _greeted(self, hello: bytes) -> bytes:
@@ -172,8 +173,8 @@ class Server:
             raise CorruptionError("the client does not speak CURVE")
         self._client = hello[80:112]
         _opened(crypto_box_open, hello[120:], b"CurveZMQHELLO---" + hello[112:120], self._client, self._secret)
-        # The cookie saves other servers what they know of a client until it is seen to answer; we hold the connection
-        # anyway, so it says nothing.
+        # Other servers store their state for a client in the cookie until it answers. We hold the connection anyway, so
+        # ours is just random.
         self._cookie, nonce = os.urandom(_COOKIE_BYTES), os.urandom(16)
         return frames.command(_WELCOME + nonce + crypto_box(
             public_key(self._own) + self._cookie, b"WELCOME-" + nonce, self._client, self._secret))
@@ -184,8 +185,8 @@ class Server:
             raise CorruptionError("the client does not speak CURVE")
         opened = _opened(crypto_box_open, initiate[113:], b"CurveZMQINITIATE" + initiate[105:113], self._client,
                         self._own)
-        known, vouch = opened[:KEY_BYTES], opened[KEY_BYTES:KEY_BYTES + _VOUCH_BYTES]
-        vouched = _opened(crypto_box_open, vouch[16:], b"VOUCH---" + vouch[:16], known, self._own)
+        long_term, vouch = opened[:KEY_BYTES], opened[KEY_BYTES:KEY_BYTES + _VOUCH_BYTES]
+        vouched = _opened(crypto_box_open, vouch[16:], b"VOUCH---" + vouch[:16], long_term, self._own)
         if vouched != self._client + public_key(self._secret):
             raise CorruptionError("the client's keys do not belong together")
         self.channel = Channel(self._own, self._client, b"CurveZMQMESSAGES", b"CurveZMQMESSAGEC")

@@ -1,4 +1,4 @@
-"""What phantomdb.open() gives, with the database in another process: the same names, arguments, results and errors.
+"""The API of phantomdb.open() for a database in another process: the same names, arguments, results and errors.
 
     db = phantomdb.connect("shop")                             a folder; the first program starts a server for it
     db = phantomdb.connect("phantomdb://127.0.0.1:8643")       a server: phantomdb serve DIR --node-port 8643
@@ -38,33 +38,33 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 RUN_TIMEOUT_S = 30.0
-_ANSWER_ITEMS = 10                       # of "rows"; what settings the session has comes only when they have changed
+_ANSWER_ITEMS = 10                       # of a "rows" answer; the settings follow only if they have changed
 
 
 class EmbeddedOnly(PhantomError, AttributeError):
-    """Something that only the process can do that has the database open."""
+    """Only the process that has the database open can do this."""
 
     code = "embedded_only"
 
 
-# What a client has not, and what to use instead.
+# What a client lacks, and what to use instead.
 INSTEAD = {
-    "options": "they are those of the server, which has them as arguments; stats() has its figures",
+    "options": "the options are set by the server's arguments; stats() has its figures",
     "queries": "sql(), graphql() and collection() ask the server's engine",
-    "session": "each thread has one by itself; phantomdb.dbapi.connect() gives others",
-    "frontend": "sql(), graphql() and documents are there; other frontends are in the server's process",
+    "session": "each thread gets one automatically; phantomdb.dbapi.connect() opens more",
+    "frontend": "sql(), graphql() and documents are available; other frontends are in the server's process",
     "ingest": "load() adds rows, and kv.write() keys"}
 
 
 def connect(target: str | os.PathLike[str], *, key: str = "") -> RemoteDatabase:
-    """A database that any number of programs use at a time. `target`: its folder, or the address of its servers,
-    phantomdb://[KEY@]host[:port][,host...][/name][?server=KEY]; docs/clients.md has all of it. `key`: as in the URL.
-    ConnectionLost, DatabaseLocked, Unauthorized."""
+    """A database that any number of programs use at a time. `target` is its folder or the address of its servers,
+    phantomdb://[KEY@]host[:port][,host...][/name][?server=KEY]; see docs/clients.md. `key` is the API key, as in the
+    URL. Raises ConnectionLost, DatabaseLocked or Unauthorized."""
     return RemoteDatabase(target_of(target, key=key))
 
 
 class QueryMethods(Resource):
-    """What a connection can be asked for, in a transaction or outside of one."""
+    """The query methods that a database and a transaction share."""
 
     _connections: Connections
 
@@ -77,12 +77,12 @@ class QueryMethods(Resource):
         missing(self, name, DATABASE, f"collection({name!r}), if it is one")
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
-        """Runs SQL; as Database.sql()."""
+        """Runs SQL, like Database.sql()."""
         connection = self._connection()
-        known = connection.texts.get(text)
+        cached = connection.texts.get(text)
         try:
-            if known is not None:
-                number, names, types = known
+            if cached is not None:
+                number, names, types = cached
                 answer = connection.call("run", number, parameters)
             else:
                 if (copy := copy_of(text, parameters)) is not None:
@@ -96,8 +96,8 @@ class QueryMethods(Resource):
             connection.settings = answer[_ANSWER_ITEMS]
         if answer[1] is not None:
             names, types = tuple(answer[1]), tuple(map(type_of_wire, answer[2]))
-            if known is not None and connection.texts.get(text) is known:    # on the same link; the table has changed
-                connection.texts[text] = known[0], names, types
+            if cached is not None and connection.texts.get(text) is cached:  # same link, but the table has changed
+                connection.texts[text] = cached[0], names, types
         if answer[9] is not None:
             connection.texts[text] = answer[9], names, types
         rows = answer[3]
@@ -113,7 +113,7 @@ class QueryMethods(Resource):
 
     def graphql(self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
                 ) -> GraphqlResult:
-        """Runs a GraphQL operation; as Database.graphql()."""
+        """Runs a GraphQL operation, like Database.graphql()."""
         import msgspec
 
         from phantomdb.frontends.graphql.frontend import GraphqlResult
@@ -132,7 +132,7 @@ class QueryMethods(Resource):
 
 
 class RemoteTransaction(QueryMethods):
-    """A unit of work: everything or nothing, as if alone. For one thread at a time."""
+    """An atomic, isolated unit of work. One thread at a time may use it."""
 
     def __init__(self, connections: Connections, isolation: Isolation, turn: int | None = None, holds: bool = False
                  ) -> None:
@@ -154,15 +154,16 @@ class RemoteTransaction(QueryMethods):
         return self._own
 
     def _wait_out(self, _conflict: RetryableConflict, _timeout_s: float) -> bool:
-        """For run(): whether whoever was in the way has ended. Its next try takes turns instead."""
+        """For run(): retry without waiting for the conflicting transaction, since the next attempt takes turns
+        instead."""
         return True
 
     def _begin_holding(self, _function: Callable[..., Any]) -> None:
-        """For run(): the server has been told."""
+        """For run(): nothing to do, as "begin" has already told the server."""
 
     def _call(self, name: str, *arguments: Any) -> Any:
-        """One that begins or ends it. After Ctrl-C nobody knows whether the server still has it: then the connection is
-        for nobody else."""
+        """Make a call that begins or ends the transaction. After Ctrl-C the server may or may not still have it, so the
+        connection is closed instead of reused."""
         connection = self._connection()
         try:
             return connection.call(name, *arguments)[1]
@@ -228,7 +229,7 @@ class RemoteTransaction(QueryMethods):
 
 
 class RemoteDatabase(QueryMethods):
-    """Made by phantomdb.connect(). All threads may share it: each has a session to itself."""
+    """Made by phantomdb.connect(). Threads may share it: each gets its own session."""
 
     def __init__(self, target: Target) -> None:
         self._connections, self.path, self._turns = Connections(target), target.name, Turns()
@@ -253,8 +254,8 @@ class RemoteDatabase(QueryMethods):
 
     def run(self, function: Callable[[RemoteTransaction], T], *, isolation: Isolation = "serializable",
             timeout_s: float = RUN_TIMEOUT_S) -> T:
-        """Calls `function(txn)`, commits and returns its result; starts again on a conflict. After one, calls of this
-        function take turns, those of other programs, too, and others wait for them, unless they take long."""
+        """Calls `function(txn)`, commits and returns its result; retries on a conflict. After a conflict, calls of this
+        function take turns across all programs, and other transactions wait for them unless they are slow."""
         turns = self._turns
 
         def begin(age: int | None) -> Any:
@@ -271,22 +272,22 @@ class RemoteDatabase(QueryMethods):
         return run(begin, timed, timeout_s=timeout_s)
 
     def live(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> RemoteSubscription[LiveUpdate]:
-        """The result of a SQL query, kept up to date; as Database.live()."""
+        """The result of a SQL query, kept up to date, like Database.live()."""
         return RemoteSubscription(self._connections.take(), "live", (text, parameters), live_update_of)
 
     def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> RemoteSubscription[Batch]:
-        """Committed batches of keys and values, in commit order; as Database.watch()."""
+        """Committed batches of keys and values, in commit order, like Database.watch()."""
         return RemoteSubscription(self._connections.take(), "watch", (from_ts,), batch_of, timeout_s, 0)
 
     def changes(self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
                 ) -> RemoteSubscription[RowBatch]:
-        """Commits that changed rows of tables, decoded; as Database.changes()."""
-        wanted = None if tables is None else list(tables)
-        return RemoteSubscription(self._connections.take(), "changes", (wanted, since), row_batch_of, timeout_s, 1)
+        """Commits that changed rows of tables, decoded, like Database.changes()."""
+        names = None if tables is None else list(tables)
+        return RemoteSubscription(self._connections.take(), "changes", (names, since), row_batch_of, timeout_s, 1)
 
     def outcome(self, identity: str) -> bool:
-        """Whether something was done about which nobody could tell: `identity` is the `id` of a CommitUnknown.
-        AnswerLost: it is not known any more, after a day or so."""
+        """Whether a call with an unknown outcome took effect; `identity` is the `id` of its CommitUnknown. Raises
+        AnswerLost if that is no longer known, after a day or so."""
         session, _, number = identity.partition("-")
         return self._connection().call("outcome", bytes.fromhex(session), int(number))[1] is not None
 
@@ -298,7 +299,7 @@ class RemoteDatabase(QueryMethods):
 
     def load(self, table: str, data: Any, columns: Sequence[str] | None = None, *, schema: str = "public",
              create: bool = False, **form: Any) -> int:
-        """Adds the rows of an Arrow table or reader, a pandas or polars frame, or a file; as Database.load()."""
+        """Adds the rows of an Arrow table or reader, a pandas or polars frame, or a file, like Database.load()."""
         if isinstance(data, str | os.PathLike):
             return self._load_file(table, os.fspath(data), columns, schema, create, form)
         import pyarrow as pa
@@ -314,7 +315,7 @@ class RemoteDatabase(QueryMethods):
                 writer.write_batch(batch)
                 row_count += batch.num_rows
         named = None if columns is None else list(columns)
-        with suppress(AnswerLost):                           # all were added, or there would be another error
+        with suppress(AnswerLost):                           # all rows were added, or the error would differ
             row_count = self._connection().call("load", table, sink.getvalue(), named, schema)[1]
         return row_count
 
@@ -343,12 +344,13 @@ class RemoteDatabase(QueryMethods):
 
     def verify(self, progress: Callable[[str, int, int], object] | None = None) -> dict[str, int]:
         if progress is not None:
-            raise EmbeddedOnly("verify() has no progress here; `phantomdb verify` shows it")
+            raise EmbeddedOnly("verify() cannot report progress here; `phantomdb verify` shows it")
         counts: dict[str, int] = self._call("verify")
         return counts
 
     def checkpoint(self, path: str | os.PathLike[str], since: str | os.PathLike[str] | None = None) -> None:
-        """A second database at `path` on the server's machine. `since`: an earlier one there, whose files it shares."""
+        """Copies the database to `path` on the server's machine. `since` is an earlier copy there, whose files it
+        shares."""
         paths = (path,) if since is None else (path, since)
         self._call("checkpoint", *(os.path.abspath(os.fspath(one)) for one in paths))
 

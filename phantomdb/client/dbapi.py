@@ -30,7 +30,7 @@ class SharedConnection(Connection):
 
     @property
     def database(self) -> NoReturn:
-        """NotSupportedError: it is open in another process."""
+        """Raises NotSupportedError: the database is open in another process."""
         raise NotSupportedError("the database is open in another process: phantomdb.connect() reaches it")
 
     @property
@@ -39,7 +39,7 @@ class SharedConnection(Connection):
         return self._database is None or not self._remote.is_open
 
     def read(self, function: Callable[..., Any]) -> NoReturn:
-        """NotSupportedError: as for `database`."""
+        """Raises NotSupportedError, like `database`."""
         raise NotSupportedError("the catalog is in another process: ask information_schema")
 
     def close(self) -> None:

@@ -1,7 +1,7 @@
 """Collections of a database in another process, with PyMongo's methods, arguments, results and errors.
 
-A method goes to the server as it was called. A cursor is made here, so that it can be given options, and asks for its
-documents when the first is wanted.
+A method call is sent to the server unchanged. A cursor is built here, so that options can be added to it, and fetches
+its documents when the first one is read.
 """
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class RemoteDocuments:
-    """A database as PyMongo has it. `connection`: gives that of the thread, or of a transaction."""
+    """The counterpart of PyMongo's Database. `connection` returns the thread's connection, or a transaction's."""
 
     name = "main"
 
@@ -40,7 +40,7 @@ class RemoteDocuments:
         return hash(self._connection)
 
     def of(self, session: Any) -> Connection:
-        """The connection a call runs on; `session`: a transaction."""
+        """The connection that a call runs on; `session` is a transaction or None."""
         if session is None:
             return self._connection()
         if not hasattr(session, "_connection"):
@@ -58,8 +58,8 @@ class RemoteDocuments:
 
     def insert(self, collection: str, method: str, documents: Iterable[Any], arguments: tuple[Any, ...],
                named: dict[str, Any]) -> Any:
-        """A call with new documents. They get their _id here, as PyMongo's do, so that they are known also when the
-        call fails. Rows of a table get none."""
+        """A call that inserts documents. As in PyMongo they get their _id here, so that it is known even if the call
+        fails. Rows of a table get none."""
         added = [] if collection in self._tables else [
             document for document in documents if isinstance(document, dict) and "_id" not in document]
         for document in added:
@@ -97,7 +97,7 @@ class RemoteDocuments:
 
     def watch(self, pipeline: Sequence[Mapping[str, Any]] | None = None, full_document: str | None = None,
               **named: Any) -> RemoteChangeStream:
-        """What is committed from now on, or behind a token, as PyMongo's change events; of all collections."""
+        """PyMongo's change events of all collections, from now on or after a resume token."""
         return RemoteChangeStream(self._take(), None, pipeline=pipeline, full_document=full_document, **named)
 
     def command(self, command: str | Mapping[str, Any], value: Any = 1, **more: Any) -> dict[str, Any]:
@@ -107,7 +107,7 @@ class RemoteDocuments:
 
 @contextmanager
 def refusing() -> Iterator[None]:
-    """What cannot be sent is no document."""
+    """Turns a value that cannot be sent into InvalidDocument."""
     try:
         yield
     except NotSendable as error:
@@ -119,7 +119,7 @@ def _method(name: str) -> Callable[..., Any]:
         return self.database.call(self.name, name, arguments, named)
 
     call.__name__ = name
-    call.__doc__ = f"As {name}() of a collection of phantomdb.open()."
+    call.__doc__ = f"Like {name}() of a collection of phantomdb.open()."
     return call
 
 
@@ -147,7 +147,7 @@ class RemoteCollection:
         return f"main.{self.name}"
 
     def insert_one(self, document: Mapping[str, Any], *arguments: Any, **named: Any) -> Any:
-        """As of a collection of phantomdb.open(): a document without _id gets one, also the one that was given."""
+        """Like insert_one() of phantomdb.open(): a document without _id gets one, also in the caller's object."""
         return self.database.insert(self.name, "insert_one", [document], (document, *arguments), named)
 
     def insert_many(self, documents: Iterable[Mapping[str, Any]], *arguments: Any, **named: Any) -> Any:
@@ -159,24 +159,24 @@ class RemoteCollection:
         return self.database.insert(self.name, "bulk_write", added, (requests, *arguments), named)
 
     def find(self, *arguments: Any, **named: Any) -> RemoteCursor:
-        """A cursor; arguments as PyMongo's: filter, projection, skip, limit, sort, hint, session, ..."""
+        """A cursor; the arguments are PyMongo's: filter, projection, skip, limit, sort, hint, session, ..."""
         return RemoteCursor(self, *arguments, **named)                       # type: ignore[arg-type]
 
     def watch(self, pipeline: Sequence[Mapping[str, Any]] | None = None, full_document: str | None = None,
               **named: Any) -> RemoteChangeStream:
-        """What is committed from now on, or behind a token, as PyMongo's change events."""
+        """PyMongo's change events, from now on or after a resume token."""
         return RemoteChangeStream(self.database._take(), self.name, pipeline=pipeline, full_document=full_document,
                                   **named)
 
     def aggregate(self, pipeline: Sequence[Mapping[str, Any]], session: Any = None, **named: Any) -> CommandCursor:
-        """A cursor; as of a collection of phantomdb.open()."""
+        """A cursor, like aggregate() of phantomdb.open()."""
         connection, arguments = self.database.of(session), {**named, "pipeline": pipeline}
         with refusing():
             answer = connection.call("documents", self.name, "aggregate", (), arguments)
         return CommandCursor(items_of(connection, answer), lambda: connection.call("explain", self.name, arguments)[1])
 
     def index_information(self, *arguments: Any, **named: Any) -> dict[str, Any]:
-        """As of a collection of phantomdb.open(): keys are pairs."""
+        """Like index_information() of phantomdb.open(): keys are pairs."""
         indexes = self.database.call(self.name, "index_information", arguments, named)
         return {name: {**index, "key": list(map(tuple, index["key"]))} for name, index in indexes.items()}
 
@@ -189,14 +189,14 @@ class RemoteCollection:
 
 
 def _is_refused_by_table(error: BulkWriteError) -> bool:
-    """Nothing was inserted, because the rows have no _id."""
+    """Whether nothing was inserted because the target is a table, whose rows have no _id."""
     details: Any = error.details
     return not details["nInserted"] and all(
         failure["code"] == InvalidIdField.number for failure in details["writeErrors"])
 
 
 class RemoteCursor(Cursor):
-    """As PyMongo's: iterate over it, once."""
+    """Like PyMongo's cursor: iterate over it once."""
 
     def _spec(self) -> dict[str, Any]:
         arguments = self._arguments
@@ -205,7 +205,7 @@ class RemoteCursor(Cursor):
                 "collation": self._collation and dict(self._collation.document)}
 
     def _few(self) -> None:
-        """The server knows."""
+        """No shortcut here: the server picks its own."""
 
     def _run(self) -> Iterator[Document]:
         collection: Any = self.collection

@@ -1,4 +1,4 @@
-"""Errors as messages and back: whoever catches phantomdb's and PyMongo's exceptions catches the same of a server.
+"""Errors as messages and back, so that a client raises the same phantomdb and PyMongo exceptions as the server.
 
     {"code": "unique_violation", "message": ..., "sqlstate": "23505", "position": 15, "table": ..., "retry": false}
 """
@@ -13,7 +13,7 @@ from phantomdb.core.errors import NotLeader, PhantomError, RetryableConflict
 __all__ = ["AnswerLost", "CommitUnknown", "ConnectionLost", "FileLost", "NodeRemoved", "NotLeader", "NotSendable",
            "NumberTaken", "TransactionLost", "Unauthorized", "described", "error_of"]
 
-# Of errors in SQL; of documents there is `details`, what MongoDB's server would have answered.
+# The fields of SQL errors. Document errors have `details` instead: what a MongoDB server would have answered.
 _DETAILS = ("position", "table", "column", "constraint", "detail", "errno", "leader")
 # Mistakes in arguments are Python's own errors.
 _PYTHON: dict[str, type[Exception]] = {
@@ -22,7 +22,7 @@ _PYTHON: dict[str, type[Exception]] = {
 
 
 class NotSendable(TypeError):
-    """A value that neither SQL nor documents have."""
+    """A value of a type that neither SQL nor documents support."""
 
 
 class Unauthorized(PhantomError):
@@ -30,23 +30,23 @@ class Unauthorized(PhantomError):
 
 
 class ConnectionLost(PhantomError):
-    """Nothing was done, or nothing but reading."""
+    """The call changed nothing."""
 
     code, retry, sqlstate = "connection_lost", True, "08006"
     advice = "the server has closed the connection, or cannot be reached"
 
 
 class CommitUnknown(ConnectionLost, errors.CommitUnknown):
-    """Whether a call took effect is not known: the server was lost, and has not come back for long. `id` is for
-    outcome(), which tells as soon as it has."""
+    """It is unknown whether a call took effect: the server was lost and did not return in time. Once it is back,
+    outcome(id) tells."""
 
     code, retry, sqlstate = "commit_unknown", False, "08007"
-    advice = "db.outcome(error.id) tells whether it was done, once the server is there again"
+    advice = "db.outcome(error.id) tells whether it was done, once the server is back"
     id = ""
 
 
 class TransactionLost(RetryableConflict):
-    """The connection was lost in the middle of a transaction, which was rolled back. run() begins it again."""
+    """The connection was lost in the middle of a transaction, which was rolled back. run() retries it."""
 
     code = "transaction_lost"
     advice = "the connection to the server was lost, and nothing of this transaction was applied: run it again"
@@ -59,7 +59,7 @@ class NumberTaken(PhantomError):
 
 
 class NodeRemoved(PhantomError):
-    """Of a node that asks others: it does not belong to them any more."""
+    """The node that asks is no longer a member of the cluster."""
 
     code = "node_removed"
     advice = ("this node was removed from its cluster, for good: a new, empty folder can join. Without "
@@ -70,18 +70,18 @@ class AnswerLost(PhantomError):
     """A call has taken effect, and its answer was lost with the server."""
 
     code = "answer_lost"
-    advice = "it was done, all or a part of it; what it would have answered was lost with the server's process"
+    advice = "the call took effect, wholly or in part, but its answer was lost with the server's process"
 
 
 class FileLost(PhantomError):
-    """Of COPY or import: it went with the connection that it was sent on, and nothing was done with it."""
+    """A file for COPY or import was lost with its connection, before anything was done with it."""
 
     code, advice = "file_lost", "this connection has no such file: send it again"
 
 
 def described(error: BaseException) -> dict[str, Any]:
-    """What the other side is told."""
-    # PyMongo's texts have the details behind them
+    """The error as a message for the other side."""
+    # PyMongo appends the details to its messages.
     message: dict[str, Any] = {"message": str(error).partition(", full error: ")[0]}
     if isinstance(error, PhantomError):
         message |= {"code": getattr(error, "phantom_code", error.code), "retry": error.retry}
@@ -94,15 +94,15 @@ def described(error: BaseException) -> dict[str, Any]:
     elif theirs := [kind for kind in type(error).__mro__ if kind.__module__.startswith(("pymongo.", "bson."))]:
         message |= {"code": f"pymongo.{theirs[0].__name__}", "details": getattr(error, "details", None)}
     else:
-        known = next((name for name, kind in _PYTHON.items() if type(error) is kind), None)
-        message["code"] = f"python.{known}" if known else "internal"
-        if not known:
+        builtin = next((name for name, kind in _PYTHON.items() if type(error) is kind), None)
+        message["code"] = f"python.{builtin}" if builtin else "internal"
+        if not builtin:
             message["message"] = f"{type(error).__name__}: {error}"
     return message
 
 
 def error_of(message: dict[str, Any]) -> Exception:
-    """The exception that a server has told of."""
+    """The exception for a server's error message."""
     code, text = message["code"], message["message"]
     if code.startswith("python."):
         return _PYTHON.get(code.removeprefix("python."), ValueError)(text)
@@ -110,7 +110,7 @@ def error_of(message: dict[str, Any]) -> Exception:
         return _of_pymongo(code.removeprefix("pymongo."), text, message.get("details"))
     kind = _classes().get(code, PhantomError)
     error = kind.__new__(kind)
-    if kind is PhantomError:                                 # of a newer server
+    if kind is PhantomError:                                 # a code of a newer server
         error.code = code                                    # type: ignore[misc]
     if "number" in message:
         from pymongo.errors import OperationFailure
@@ -143,13 +143,13 @@ def _classes() -> dict[str, type[PhantomError]]:
     """All of our errors, by code."""
     import phantomdb.core.query.errors
     import phantomdb.frontends.document.errors               # noqa: F401 - defines some
-    known: dict[str, type[PhantomError]] = {}
+    by_code: dict[str, type[PhantomError]] = {}
     waiting = [PhantomError]
     while waiting:
         kind = waiting.pop()
         code = getattr(kind, "phantom_code", kind.code)
-        if isinstance(code, str) and not kind.__module__.startswith("phantomdb.server.") and (       # answers of HTTP
-                code not in known or ("code" in vars(kind) and issubclass(kind, known[code]))):
-            known[code] = kind
+        if isinstance(code, str) and not kind.__module__.startswith("phantomdb.server.") and (       # HTTP's errors
+                code not in by_code or ("code" in vars(kind) and issubclass(kind, by_code[code]))):
+            by_code[code] = kind
         waiting += kind.__subclasses__()
-    return known
+    return by_code

@@ -1,4 +1,4 @@
-"""COPY, import and export with files of the client: they go to the server and come from it in pieces.
+"""COPY, import and export with the client's files, which travel to and from the server in pieces.
 
     db.sql("COPY item FROM 'item.csv' (FORMAT csv)")        the file is the program's, as with phantomdb.open()
     db.sql("COPY item TO ?", [file])
@@ -28,17 +28,17 @@ Report = Callable[[int], None]           # bytes so far
 
 
 class Copy(NamedTuple):
-    """One COPY. The file is the parameter `key`, or stood in the text, which has STDIN or STDOUT there."""
+    """One COPY. The file is the parameter `key`, or was a path in the text, now replaced by STDIN or STDOUT."""
 
     text: str
     parameters: Any
     key: int | str | None
-    file: Any                            # a path, or an open one
+    file: Any                            # a path or an open file
     is_read: bool
 
 
 def copy_of(text: str, parameters: Any) -> Copy | None:
-    """None: it is another statement, or one that the server is to complain of."""
+    """None for any other statement, and for a malformed COPY, which the server will report."""
     if _COPY.match(text) is None:
         return None
     from phantomdb.core._ext.text import sql_text
@@ -73,7 +73,7 @@ def copy_of(text: str, parameters: Any) -> Copy | None:
 
 
 def run(connection: Connection, copy: Copy) -> Result:
-    """Errors as of COPY."""
+    """Raises the errors of COPY."""
     from phantomdb.core.query.transfer.export import appearing
     from phantomdb.core.query.transfer.files import opened
     from phantomdb.frontends.sql.copy import check_file
@@ -92,14 +92,15 @@ def run(connection: Connection, copy: Copy) -> Result:
 
 
 def with_file(connection: Connection, file: IO[bytes], use: Callable[[int], T], report: Report | None = None) -> T:
-    """Sends a file and gives its number to `use`; again, if the server was lost meanwhile and the file can be."""
+    """Uploads a file and passes its number to `use`. Retries if the server was lost meanwhile and the file is
+    seekable."""
     start = file.tell() if file.seekable() else None
     for left in reversed(range(TRIES)):
         try:
             return use(_upload(connection, file, report))
         except FileLost:
             if start is None or not left:
-                raise ConnectionLost("the server was lost while it got a file, and nothing was done") from None
+                raise ConnectionLost("the server was lost during the upload of a file, and nothing was done") from None
             file.seek(start)
     raise AssertionError
 
@@ -121,25 +122,25 @@ def download(connection: Connection, number: int, file: IO[bytes]) -> None:
         try:
             data = connection.call("download", number, PIECE_BYTES)[1]
         except FileLost:
-            raise ConnectionLost("the server was lost before the file had come") from None
+            raise ConnectionLost("the server was lost before the file had arrived") from None
         file.write(data)
 
 
 def import_(connection: Connection, file: IO[bytes], job: Import, report: Report) -> Done:
-    """As `phantomdb import` does it; job.name becomes what the table is called."""
+    """Like `phantomdb import`; sets job.name to the table's actual name."""
     from phantomdb.core.query.transfer.importing import Done
     started = time.perf_counter()
     form = {name: getattr(job.form, name) for name in job.form.__slots__}
     sent = {name: getattr(job, name) for name in job.__slots__} | {
         "path": "", "form": form, "name": [job.name.schema, job.name.name]}
-    _, rows, refused, created, names, notes, shown = with_file(
+    _, rows, refused, created, names, notes, preview = with_file(
         connection, file, lambda number: connection.call("import", number, sent), report)
     job.name = type(job.name)(*names)
-    return Done(rows, file.tell(), time.perf_counter() - started, refused, created, notes, shown)
+    return Done(rows, file.tell(), time.perf_counter() - started, refused, created, notes, preview)
 
 
 def export(connection: Connection, what: str, file: IO[bytes], form: FileFormat) -> int:
-    """The rows of a table or a query; how many."""
+    """Writes the rows of a table or a query, and returns their number."""
     _, rows, number = connection.call("export", what, {name: getattr(form, name) for name in form.__slots__})
     download(connection, number, file)
     return int(rows)

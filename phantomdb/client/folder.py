@@ -1,8 +1,8 @@
-"""The server of a folder: a small process that the first program starts, others find, and that ends a minute after the
-last one has left.
+"""The server of a shared folder: a small process that the first program starts and the others find. It ends a minute
+after the last program has left.
 
     program --> node.sock in the folder --> phantomdb.server.node.shared
-                nobody there? start it: whoever gets the database's lock serves, others connect to that one
+                no answer? start it: the process that gets the database's lock serves all others
 """
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ from phantomdb.core.errors import DatabaseLocked, PhantomError
 
 SOCKET_NAME = "node.sock"
 START_TIMEOUT_S = 30.0
-PATH_BYTES_MAX = 100                     # of a socket, as Linux has it
+PATH_BYTES_MAX = 100                     # of a Unix socket's path on Linux
 _PAUSE_S = 0.02
 
 
 def server_of(folder: str) -> str:
-    """The path of the socket on which the folder's server listens; it is started if there is none. DatabaseLocked: a
-    program has opened the database for itself; other errors of opening it."""
+    """The path of the socket of the folder's server, which is started if there is none. Raises DatabaseLocked if a
+    program has opened the database exclusively, and the other errors of open()."""
     path = os.path.join(folder, SOCKET_NAME)
     deadline = time.monotonic() + START_TIMEOUT_S
     while not _answers(path):
@@ -37,7 +37,7 @@ def server_of(folder: str) -> str:
             error = None if _answers(path) else _start(folder)
         if error is None or _answers(path):
             break
-        # one that is about to end may have the database for another moment
+        # a server that is ending may hold the lock for another moment
         if isinstance(error, DatabaseLocked) and f"(pid {os.getpid()})" in str(error):
             raise DatabaseLocked(f"this program (pid {os.getpid()}) has opened the database by phantomdb.open(): use "
                                  "that one, or connect() in both places", path=folder)
@@ -48,8 +48,8 @@ def server_of(folder: str) -> str:
 
 @contextmanager
 def _alone(folder: str) -> Iterator[None]:
-    """Of the programs that start at one instant, one starts the server, and the others find it."""
-    with suppress(OSError):                                  # which the server will tell of better
+    """A lock, so that of several programs starting at once only one starts the server."""
+    with suppress(OSError):                                  # the server will report it better
         os.mkdir(folder)
     try:
         handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
@@ -65,7 +65,7 @@ def _alone(folder: str) -> Iterator[None]:
 
 
 def is_served(folder: str) -> bool:
-    """Whether programs share it at this moment."""
+    """Whether a server shares the folder right now."""
     return _answers(os.path.join(os.path.abspath(folder), SOCKET_NAME))
 
 
@@ -91,27 +91,28 @@ def _appears(path: str, timeout_s: float = 2.0) -> bool:
 
 
 def _interpreter() -> str:
-    """Python, also where it runs inside of another program, as in uWSGI. PhantomError: there is none."""
+    """The Python executable, even when embedded in another program such as uWSGI. Raises PhantomError if there is
+    none."""
     if re.match(r"(python|pypy)", os.path.basename(sys.executable or "")):
         return sys.executable
     path = os.path.join(sys.prefix, "bin", "python3")
     if getattr(sys, "frozen", False) or not os.path.exists(path):
-        raise PhantomError("no Python is here to start a server with: start phantomdb serve, and connect to its URL")
+        raise PhantomError("there is no Python to start a server with: start phantomdb serve, and connect to its URL")
     return path
 
 
 def _start(folder: str) -> PhantomError | None:
-    """Why the server could not be started; None: it listens."""
+    """Start the server. Return the error if that failed, or None once it listens."""
     package = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-    known = os.environ.get("PYTHONPATH")
+    inherited = os.environ.get("PYTHONPATH")
     process = subprocess.Popen(
         [_interpreter(), "-m", "phantomdb.server.node.shared", folder], cwd="/", start_new_session=True,
         stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-        env={**os.environ, "PYTHONPATH": f"{package}:{known}" if known else package})
+        env={**os.environ, "PYTHONPATH": f"{package}:{inherited}" if inherited else package})
     assert process.stdout is not None
     with process.stdout as output:
         line = output.readline()
-    process.wait()                                           # at once: the server is a child of it
+    process.wait()                                           # returns at once: the server is its forked child
     if line == b"ready\n":
         return None
     if not line:
@@ -122,7 +123,7 @@ def _start(folder: str) -> PhantomError | None:
 
 @contextmanager
 def short(path: str) -> Iterator[str]:
-    """A name for a socket whose path may be longer than such names can be."""
+    """A short enough name for a socket whose path may exceed the limit."""
     if len(os.fsencode(path)) <= PATH_BYTES_MAX:
         yield path
         return

@@ -2,8 +2,8 @@
 
     greeting (64 bytes) ->  <- greeting      READY ->  <- READY      then messages, and PING now and then
 
-A message has one frame: flags, length, body. libzmq sends each message through threads of its own; a plain socket saves
-that, which is most of a round trip. Here is how a connection begins; messages are in core/_ext/wire/zmtp.pyx.
+A message has one frame: flags, length, body. libzmq passes each message through its own threads, which takes most of a
+round trip; a plain socket avoids that. This module has the handshake; messages are in core/_ext/wire/zmtp.pyx.
 """
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from phantomdb.core.errors import CorruptionError
 
 LONG, COMMAND = 2, 4
 GREETING_BYTES = 64
-VERSION_BYTES = 12                       # of it, that are the same whatever the mechanism
+VERSION_BYTES = 12                       # the start of the greeting, the same for every mechanism
 _SIGNATURE = b"\xff" + bytes(8) + b"\x7f"
 _SHORT_BODY = 255
 _PING, _PONG = b"\x04PING", b"\x04PONG"
@@ -24,12 +24,12 @@ def greeting(mechanism: bytes = b"NULL", *, is_server: bool = False) -> bytes:
 
 
 def is_greeting(data: bytes) -> bool:
-    """Whether this can be the beginning of one."""
+    """Whether these bytes can begin a greeting."""
     return data[:1] == _SIGNATURE[:1] and data[9:10] in (b"", _SIGNATURE[9:])
 
 
 def mechanism_of(data: bytes) -> bytes:
-    """Of a greeting. CorruptionError: it is none, or of an older protocol."""
+    """The mechanism in a greeting. Raises CorruptionError if it is not a greeting, or from an older protocol."""
     if len(data) != GREETING_BYTES or data[0] != 0xFF or data[9] != 0x7F or data[10] < 3:
         raise CorruptionError("the other side does not speak ZeroMQ's protocol, ZMTP 3")
     return data[12:32].rstrip(b"\0")
@@ -59,5 +59,5 @@ def _frame(flags: int, body: bytes) -> bytes:
 
 
 def answer_to(body: bytes) -> bytes:
-    """What a command asks for that came encrypted: of a PING its PONG; else nothing."""
-    return _PONG + body[7:23] if body.startswith(_PING) else b""         # behind two bytes of time: its context
+    """The answer to a command that arrived encrypted: PONG for a PING, otherwise nothing."""
+    return _PONG + body[7:23] if body.startswith(_PING) else b""         # the context follows two bytes of TTL

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def _bytes(value: Any) -> bytes:
-    """TypeError: it has none."""
+    """Raises TypeError if the value is not bytes-like."""
     return value if value.__class__ is bytes else memoryview(value).tobytes()
 
 
@@ -23,7 +23,7 @@ def _bound(value: Any) -> bytes | None:
 
 
 class RemoteReader:
-    """What keys and a snapshot of them have in common."""
+    """The read methods that `db.kv` and its snapshots share."""
 
     def _ask(self, method: str, *arguments: Any) -> tuple[Connection, list[Any]]:
         """The connection that was asked, and the answer."""
@@ -54,7 +54,8 @@ class RemoteReader:
 
 
 class RemoteKeyValue(RemoteReader):
-    """Of a transaction, or with `take`, which gives a connection for a snapshot, of a database."""
+    """`kv` of a transaction or of a database. Only a database passes `take`, which returns a connection for a
+    snapshot."""
 
     def __init__(self, connection: Callable[[], Connection], take: Callable[[], Connection] | None = None) -> None:
         self._connection, self._take = connection, take
@@ -77,14 +78,14 @@ class RemoteKeyValue(RemoteReader):
         self._ask("delete_range", _bound(start), _bound(stop))
 
     def get_for_update(self, key: bytes, *, timeout_s: float = LOCK_TIMEOUT_S) -> bytes | None:
-        """Only inside a transaction; as there."""
+        """Only inside a transaction; like get_for_update() of phantomdb.open()."""
         value: bytes | None = self._ask("get_for_update", _bytes(key), timeout_s)[1][1]
         return value
 
     def snapshot(self, as_of: AsOf = None) -> RemoteSnapshot:
         """The keyspace as of now, or as of an earlier moment inside the retention window."""
         if self._take is None:
-            raise AttributeError("a transaction reads of one moment as it is: db.kv.snapshot() gives others")
+            raise AttributeError("a transaction already reads from a snapshot: use db.kv.snapshot() for another")
         return RemoteSnapshot(self._take(), timestamp_of(as_of))
 
     def compact(self) -> None:
@@ -93,7 +94,7 @@ class RemoteKeyValue(RemoteReader):
 
 
 class RemoteSnapshot(RemoteReader):
-    """Made by RemoteKeyValue.snapshot(). It has a connection to itself."""
+    """Made by RemoteKeyValue.snapshot(). It has its own connection."""
 
     def __init__(self, connection: Connection, as_of: int) -> None:
         self._own = connection

@@ -1,4 +1,4 @@
-"""One socket on which ZeroMQ's protocol is spoken: calls out, answers in."""
+"""One socket that speaks ZeroMQ's protocol: calls out, answers in."""
 from __future__ import annotations
 
 import contextlib
@@ -14,24 +14,24 @@ from phantomdb.core._ext.wire.zmtp import Frames
 MESSAGE_BYTES_MAX = 1 << 32
 RECEIVED_BYTES = 1 << 18                 # at a time
 CONNECT_TIMEOUT_S = 10.0
-IDLE_S, PROBE_S, PROBES = 30, 10, 3      # after which the system asks whether a silent machine is still there
+IDLE_S, PROBE_S, PROBES = 30, 10, 3      # TCP keepalive: idle time, interval and number of probes
 
 Address = tuple[str, int] | str          # or the path of a Unix socket
-_FAR = ("to another machine the connection has to be encrypted: phantomdb://KEY@host:port?server=..., with the key "
+_FAR = ("a connection to another machine has to be encrypted: phantomdb://KEY@host:port?server=..., with the key "
         "that phantomdb serve shows")
 
 
 def link_to(address: Address, server_key: bytes | None = None) -> Link:
-    """`server_key`: the server's public one, for an encrypted connection. ConnectionLost: nobody answers there;
-    Unauthorized, WrongServerKey."""
+    """`server_key` is the server's public key, for an encrypted connection. Raises ConnectionLost if nothing answers,
+    Unauthorized or WrongServerKey."""
     return Link(address) if server_key is None else SealedLink(address, server_key)
 
 
 class Link:
-    """ConnectionLost, of all methods: the other side is gone."""
+    """All methods raise ConnectionLost when the other side is gone."""
 
     mechanism = b"NULL"
-    is_whole = True                      # False: a signal came while a message was taken apart, which is lost
+    is_whole = True                      # False: a signal interrupted decoding, and a message may be lost
 
     def __init__(self, address: Address) -> None:
         self.address = address
@@ -52,12 +52,12 @@ class Link:
             raise
 
     def _check(self) -> None:
-        """Before anything is sent. Unauthorized."""
+        """Called before anything is sent. Raises Unauthorized."""
         if self.socket.family != socket.AF_UNIX and is_far(self.socket):
             raise Unauthorized(_FAR)
 
     def _greeted(self, mechanism: bytes) -> None:
-        """By a server that speaks this one."""
+        """Finish the handshake with a server that has offered this mechanism."""
         if mechanism != self.mechanism:
             raise Unauthorized(_FAR)
         self.socket.sendall(frames.ready(b"DEALER"))
@@ -69,7 +69,7 @@ class Link:
         self._frames.feed(data)
 
     def send(self, message: list[Any]) -> None:
-        """TypeError, ValueError: it has something that cannot be sent."""
+        """Raises TypeError or ValueError if the message has a value that cannot be sent."""
         try:
             with self._sending:
                 self._frames.send(self.socket.fileno(), message, codec, self._timeout_ms)
@@ -77,45 +77,46 @@ class Link:
             raise _lost(error) from None
 
     def answer(self, number: int) -> list[Any]:
-        """To the call of this number."""
+        """The answer to the call with this number."""
         try:
             return self._frames.answer(self.socket.fileno(), number, codec, self._timeout_ms)
         except OSError as error:
             raise _lost(error) from None
 
     def has_answered(self, number: int) -> bool:
-        """Whether answer() had this one last, also if Ctrl-C has kept it from returning it."""
+        """Whether answer() last read this call's answer, even if Ctrl-C kept it from returning."""
         return bool(self._frames.answered == number)
 
     @property
     def is_unwritten(self) -> bool:
-        """Whether the last message had something that cannot be sent: the server has heard nothing of it."""
+        """Whether the last message could not be encoded, so that the server has received none of it."""
         return self._frames.is_unwritten
 
     def be_patient(self) -> None:
-        """From now on an answer may take as long as it takes."""
+        """Wait for answers without a timeout from now on."""
         self.socket.settimeout(None)
         self._timeout_ms = -1
 
     def hang_up(self) -> None:
-        """From any thread: whoever waits for an answer gets ConnectionLost."""
+        """Any thread may call this; a waiting call gets ConnectionLost."""
         with contextlib.suppress(OSError):
             self.socket.shutdown(socket.SHUT_RDWR)
 
     def close(self) -> None:
-        """By who has waited: another file may get the socket's number at once, and would be read."""
-        with self._sending:                                  # nor written, by who interrupts
+        """Only for the thread that reads: another file may get the descriptor at once, and a reader would read from
+        it."""
+        with self._sending:                                  # and an interrupting thread would write to it
             self.socket.close()
 
 
 class SealedLink(Link):
-    """An encrypted one (curve.py), with a server of this public key."""
+    """An encrypted link (curve.py) to the server with this public key."""
 
     mechanism = b"CURVE"
 
     def __init__(self, address: Address, server_key: bytes) -> None:
         self._server_key = server_key
-        self._opened = Frames(MESSAGE_BYTES_MAX)             # as they would have come without encryption
+        self._opened = Frames(MESSAGE_BYTES_MAX)             # the decrypted frames
         self._is_unwritten = False
         super().__init__(address)
 
@@ -132,7 +133,7 @@ class SealedLink(Link):
         self._channel = handshake.channel(self._command())
 
     def _command(self) -> bytes:
-        """The next one, of the handshake."""
+        """The next command of the handshake."""
         while True:
             for _, body in self._frames.bodies():
                 return body
@@ -147,7 +148,7 @@ class SealedLink(Link):
         data = packed(message)
         self._is_unwritten = False
         try:
-            with self._sending:                              # what is sealed first is sent first
+            with self._sending:                              # messages must be sent in the order they were sealed
                 self.socket.sendall(self._channel.sealed(data))
         except OSError as error:
             raise _lost(error) from None
@@ -192,8 +193,8 @@ def _connected(address: Address) -> socket.socket:
 
 
 def _lost(error: OSError, what: str = "") -> ConnectionLost:
-    """What an error of a socket means. One that a signal's handler has raised, as a TimeoutError of an alarm, is for
-    the program."""
+    """A socket's error as ConnectionLost. An error that a signal handler has raised, such as an alarm's TimeoutError,
+    is re-raised for the program."""
     frame = error.__traceback__
     while frame is not None and frame.tb_next is not None:
         frame = frame.tb_next
@@ -204,7 +205,7 @@ def _lost(error: OSError, what: str = "") -> ConnectionLost:
 
 
 def ask_whether_alive(connection: socket.socket) -> None:
-    """Settings of a TCP connection: small messages go at once, and one whose other side has vanished ends."""
+    """Set TCP_NODELAY, and keepalive so that a connection to a vanished machine ends."""
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for name, value in (("TCP_KEEPIDLE", IDLE_S), ("TCP_KEEPINTVL", PROBE_S), ("TCP_KEEPCNT", PROBES)):
@@ -213,7 +214,7 @@ def ask_whether_alive(connection: socket.socket) -> None:
 
 
 def is_far(connection: socket.socket) -> bool:
-    """Whether another machine is at its other end. OSError: it has ended."""
+    """Whether the other end is another machine. Raises OSError if the connection has ended."""
     from ipaddress import ip_address
     address = ip_address(connection.getpeername()[0].partition("%")[0])
     return not (getattr(address, "ipv4_mapped", None) or address).is_loopback

@@ -1,4 +1,4 @@
-"""Results that come in pages. Who drops one before its end frees what it holds at the server."""
+"""Results that come in pages. Dropping one before its end frees it on the server."""
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -9,7 +9,7 @@ if TYPE_CHECKING:
 
 
 def items_of(connection: Connection, answer: list[Any]) -> Iterator[Any]:
-    """Of an answer, and of the pages behind it."""
+    """The items of an answer and of its further pages."""
     _, page, number = answer
     if number is None:
         yield from page
@@ -21,14 +21,14 @@ def items_of(connection: Connection, answer: list[Any]) -> Iterator[Any]:
 
 
 class _Rest:
-    """What is left at the server."""
+    """The pages that are still on the server."""
 
     def __init__(self, connection: Connection, number: int) -> None:
         self._connection, self._number = connection, number
         self._is_over = False
 
     def page(self) -> list[Any]:
-        """None in it: that was all."""
+        """The next page; empty at the end."""
         _, page, is_more = self._connection.call("next", self._number)
         self._is_over = not is_more
         items: list[Any] = page
@@ -36,4 +36,4 @@ class _Rest:
 
     def __del__(self) -> None:
         if not self._is_over:
-            self._connection.forgotten.append(self._number)  # whoever runs this may be in the middle of a call
+            self._connection.forgotten.append(self._number)  # this thread may be in the middle of a call

@@ -18,23 +18,23 @@ from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core.errors import InvalidArgument
 
 PORT = 8643
-MEMORY = ":memory:"                      # begins what open() takes for a database without files
+MEMORY = ":memory:"                      # prefix of the paths of in-memory databases
 Reading = Literal["leader", "nearest"]
 READINGS: tuple[Reading, ...] = ("leader", "nearest")
-# What programs give for a server of another database.
+# Host names, as programs pass them for other databases.
 HOST = re.compile(r"localhost|[\w.-]+:\d+|\d+\.\d+\.\d+\.\d+|\[?[\da-f]*::[\da-f:]*\]?")
 
 
 @dataclass(frozen=True, slots=True)
 class Server:
-    """`key`: its public one, for encrypted connections."""
+    """`key` is the server's public key, for encrypted connections."""
 
     address: Address
     key: bytes | None = None
 
 
 class Servers:
-    """Of one client, for all its threads: several that have the same data."""
+    """A client's list of servers that have the same data. Thread-safe."""
 
     def __init__(self, servers: list[Server]) -> None:
         self._mutex = threading.Lock()                       # guards the list: the one that answered last is the first
@@ -45,11 +45,12 @@ class Servers:
         return [server.address for server in self._servers]
 
     def forked(self) -> None:
-        """In a child: a thread that is not here may have held the mutex."""
+        """In a child made by fork: a thread of the parent may have held the mutex."""
         self._mutex = threading.Lock()
 
     def link(self) -> Link:
-        """To the first that answers. ConnectionLost: none does; Unauthorized and other errors of a single one."""
+        """A link to the first server that answers. Raises ConnectionLost if none does; any other error, such as
+        Unauthorized, ends the search."""
         with self._mutex:
             servers = list(self._servers)
         errors: list[ConnectionLost] = []
@@ -70,14 +71,14 @@ class Servers:
                 self._servers.insert(0, server)
 
     def avoid(self, link: Link) -> None:
-        """It was lost, or is none that takes part: others are asked first."""
+        """Try this link's server last, because it was lost or knows no leader."""
         with self._mutex:
             first = self._servers[0]
             if len(self._servers) > 1 and first.address == link.address:
                 self._servers.append(self._servers.pop(0))
 
     def learn(self, nodes: Iterable[tuple[str, str | None]]) -> None:
-        """Others that a server knows: (host:port, key or None for the one it has itself). They are asked last."""
+        """Append the nodes that a server reports, as (host:port, key); None means the same key as that server's."""
         for address, key in nodes:
             host_port = _host(address)
             with self._mutex:
@@ -85,19 +86,19 @@ class Servers:
                     self._servers.append(Server(host_port, self._servers[0].key if key is None else _key(key)))
 
     def go_to(self, address: str) -> None:
-        """A server has named another one, as host:port."""
+        """Try this host:port first, because a server has named it."""
         host, port = _host(address)
         with self._mutex:
-            known = next((server for server in self._servers if server.address == (host, port)), None)
-            if known is None:
-                known = Server((host, port), self._servers[0].key)
+            leader = next((server for server in self._servers if server.address == (host, port)), None)
+            if leader is None:
+                leader = Server((host, port), self._servers[0].key)
             else:
-                self._servers.remove(known)
-            self._servers.insert(0, known)
+                self._servers.remove(leader)
+            self._servers.insert(0, leader)
 
 
 class FolderServer(Servers):
-    """That of a folder: it is looked for anew each time, and started if there is none."""
+    """A folder's server, which is looked up for each link and started if there is none."""
 
     def __init__(self, find: Callable[[], str]) -> None:
         super().__init__([])
@@ -115,10 +116,10 @@ class FolderServer(Servers):
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """All that a client needs to know. `options`: what `hello` tells the server besides."""
+    """All that a client needs to connect. `options` are further fields of `hello`."""
 
     servers: Servers
-    name: str                            # for people
+    name: str                            # for messages
     key: str = ""
     database: str = "main"
     is_folder: bool = False
@@ -126,9 +127,9 @@ class Target:
 
 
 def mistaken(text: str) -> str | None:
-    """What is wrong with a target that would be a folder by its name alone."""
+    """The error message for a target that is probably not meant as a folder, or None."""
     if text.startswith(MEMORY):
-        return f"{text} is for one process, by phantomdb.open(); what programs share has a folder or a server"
+        return f"{text} is for one process, by phantomdb.open(); a shared database needs a folder or a server"
     if HOST.fullmatch(text):
         return (f"{text} is a host, and a folder or phantomdb://{text} is expected; ./{text} would be a folder of this "
                 "name")
@@ -136,14 +137,14 @@ def mistaken(text: str) -> str | None:
 
 
 def split_url(text: str) -> SplitResult:
-    """As urlsplit() does, which takes no list of hosts when one of them is an IPv6 address."""
+    """Like urlsplit(), which refuses a list of hosts if one of them is an IPv6 address."""
     scheme, _, rest = text.partition("://")
     hosts = re.split("[/?#]", rest, maxsplit=1)[0]
     return urlsplit(f"{scheme}://{rest[len(hosts):]}")._replace(netloc=hosts)
 
 
 def target_of(target: str | os.PathLike[str], *, key: str = "", database: str | None = None) -> Target:
-    """Of a folder or a URL. `key`, `database`: if the URL has none. InvalidArgument."""
+    """The target for a folder or a URL. `key` and `database` apply if the URL has none. Raises InvalidArgument."""
     text = os.fsdecode(target)
     if mistake := mistaken(text):
         raise InvalidArgument(mistake)
@@ -157,38 +158,38 @@ def target_of(target: str | os.PathLike[str], *, key: str = "", database: str | 
         raise InvalidArgument(f"{without_key(text)} is for browsers and HTTP. Programs and the shell take the folder "
                               f"of the server, or phantomdb://{parts.hostname}:8643 if it has --node-port 8643")
     if parts.scheme != "phantomdb" or not hosts or ":" in user:
-        raise InvalidArgument(f"{without_key(text)} is no address of a server: phantomdb://[KEY@]host[:port][/name]; "
+        raise InvalidArgument(f"{without_key(text)} is not a server's address: phantomdb://[KEY@]host[:port][/name]; "
                               "a folder is given as it is, without ://")
     addresses = [_host(host) for host in hosts.split(",")]
     options, keys = _options(parts.query)
     if len(keys) not in (0, 1, len(addresses)):
-        raise InvalidArgument(f"server= has {len(keys)} keys for {len(addresses)} servers: one for each, or for all")
+        raise InvalidArgument(f"server= has {len(keys)} keys for {len(addresses)} servers: give one, or one each")
     servers = [Server(address, keys[index % len(keys)] if keys else None) for index, address in enumerate(addresses)]
     return Target(Servers(servers), "phantomdb://" + ",".join(map(shown, addresses)), key or unquote(user),
                   parts.path.strip("/") or database or "main", options=options)
 
 
 def without_key(url: str) -> str:
-    """To be shown."""
+    """The URL without its key, for display."""
     scheme, _, rest = url.partition("://")
     return f"{scheme}://{rest.rpartition('@')[2]}"
 
 
-def at_place(url: SplitResult, address: str) -> str:
-    """The same URL of another server, host:port."""
+def with_address(url: SplitResult, address: str) -> str:
+    """The same URL with another host:port."""
     user, mark, _ = url.netloc.rpartition("@")
     return url._replace(netloc=f"{user}{mark}{address}").geturl()
 
 
 def _host(text: str) -> tuple[str, int]:
-    """Of host, host:port, [::1] or [::1]:port. InvalidArgument."""
+    """Parse host, host:port, [::1] or [::1]:port. Raises InvalidArgument."""
     try:
         parts = urlsplit(f"//{text}")
         host, port = parts.hostname, parts.port
     except ValueError:
         host = port = None
     if not host:
-        raise InvalidArgument(f"{text!r} is no host, or host:port")
+        raise InvalidArgument(f"{text!r} is not a host or host:port")
     return host, PORT if port is None else port
 
 
@@ -198,7 +199,7 @@ def _key(text: str) -> bytes:
 
 
 def _options(query: str) -> tuple[dict[str, Any], list[bytes]]:
-    """Those of a URL, and the keys of its servers. InvalidArgument."""
+    """A URL's options, and the keys of its servers. Raises InvalidArgument."""
     options: dict[str, Any] = {}
     keys: list[bytes] = []
     for name, value in parse_qsl(query, keep_blank_values=True):
@@ -209,8 +210,8 @@ def _options(query: str) -> tuple[dict[str, Any], list[bytes]]:
         elif name == "max_staleness_s" and _seconds(value) is not None:
             options[name] = _seconds(value)
         else:
-            raise InvalidArgument(f"{name}={value} in the URL: there are server=KEY, read={' or '.join(READINGS)}, and "
-                                  "max_staleness_s, a number of seconds")
+            raise InvalidArgument(f"{name}={value} in the URL: the options are server=KEY, "
+                                  f"read={' or '.join(READINGS)}, and max_staleness_s, a number of seconds")
     return options, keys
 
 

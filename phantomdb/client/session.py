@@ -17,11 +17,11 @@ _END = re.compile(r"\s*(rollback\s*(work|transaction)?|abort|commit|end)\s*;?\s*
 
 
 class RemoteSession(QueryMethods):
-    """It has a connection to itself, until close()."""
+    """It has its own connection until close()."""
 
     def __init__(self, connections: Connections, isolation: Isolation) -> None:
         self._connections, self._own, self.name = connections, connections.take(), connections.target.database
-        self._is_given_up = False                            # the transaction is over, and the program has to roll back
+        self._is_given_up = False                        # the transaction is over, but the program has yet to roll back
         self._own.isolation = isolation
         self._own.call("isolation", isolation)
 
@@ -38,7 +38,7 @@ class RemoteSession(QueryMethods):
 
     @property
     def is_failed(self) -> bool:
-        """Whether a statement failed in a transaction that can only be rolled back since."""
+        """Whether a statement has failed in the transaction, so that it can only be rolled back."""
         return self._is_given_up or self._own.state & 3 > 1
 
     @is_failed.setter
@@ -47,7 +47,7 @@ class RemoteSession(QueryMethods):
 
     @property
     def rows(self) -> RemoteSession | None:
-        """As of a session in the process: None without a transaction."""
+        """Like Session.rows: None outside a transaction."""
         return self if self.in_transaction else None
 
     @property
@@ -56,7 +56,7 @@ class RemoteSession(QueryMethods):
 
     @property
     def notices(self) -> Sequence[str]:
-        """What the last statement remarked."""
+        """The notices of the last statement."""
         return self._own.notices
 
     def execute(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
@@ -76,7 +76,7 @@ class RemoteSession(QueryMethods):
         self.sql("BEGIN")
 
     def commit(self) -> None:
-        """A failed one is rolled back instead, as in PostgreSQL."""
+        """A failed transaction is rolled back instead, as in PostgreSQL."""
         if self._is_given_up:
             self.rollback()
         else:

@@ -1,5 +1,5 @@
-"""Subscriptions over a connection of their own: the client asks for the next thing, and the server answers when there
-is one. So a slow client holds up nobody, and finds the sum of what happened when it comes."""
+"""Subscriptions over their own connection: the client asks for the next item, and the server answers when there is one.
+So a slow client delays no one, and its next item covers all that happened meanwhile."""
 from __future__ import annotations
 
 import time
@@ -16,14 +16,14 @@ from phantomdb.core.storage.feed import Batch, Change
 from phantomdb.core.tables.changes import RowBatch, RowChange
 
 T = TypeVar("T")
-WAIT_S = 30.0                            # of one question; then it is asked again
+WAIT_S = 30.0                            # the longest wait of one request, which is then repeated
 AWAIT_S = 1.0                            # try_next() without max_await_time_ms
 
 
 class RemoteSubscription(Resource, Generic[T]):
-    """As those of open(): iterate over it, or take what next() gives. `read` makes a thing of its message. When the
-    server is lost, or Ctrl-C has ended next(), it goes on: `since` is the place of the argument that says behind which
-    commit; without one, all begins anew, as with the result of a live query."""
+    """Like the subscriptions of open(): iterate over it, or call next(). `read` decodes an item. It resumes after the
+    server was lost or Ctrl-C has ended next(): `since` is the position of the argument that names the commit to resume
+    after. Without `since` it starts over, as a live query does."""
 
     def __init__(self, connection: Connection, kind: str, arguments: tuple[Any, ...], read: Callable[[Any], T],
                  timeout_s: float | None = None, since: int | None = None) -> None:
@@ -46,7 +46,7 @@ class RemoteSubscription(Resource, Generic[T]):
             self.types = tuple(map(type_of_wire, self.about[1]))
 
     def next(self, timeout_s: float | None = None) -> T | None:
-        """Waits for the next thing. None: the time is up, or it was closed."""
+        """Waits for the next item. None: the time is up, or the subscription was closed."""
         deadline = None if timeout_s is None else time.monotonic() + timeout_s
         losses = 0
         while not self.is_closed:
@@ -64,7 +64,7 @@ class RemoteSubscription(Resource, Generic[T]):
                 self._subscribe()
                 continue
             except BaseException:
-                if self._connection.was_interrupted:         # what was on its way is gone
+                if self._connection.was_interrupted:         # an item in flight is lost
                     self._number = None
                 raise
             if is_over:
@@ -86,7 +86,7 @@ class RemoteSubscription(Resource, Generic[T]):
         return item
 
     def close(self) -> None:
-        """From any thread: whoever waits in next() gets None."""
+        """Any thread may call this; a waiting next() returns None."""
         self.is_closed = True
         self._connection.close()
 
@@ -99,8 +99,8 @@ class RemoteSubscription(Resource, Generic[T]):
 
 
 class RemoteChangeStream:
-    """As PyMongo's: iterate over it, which waits; or try_next(), which does not for long. `collection`: None for
-    all."""
+    """Like PyMongo's ChangeStream: iterating waits for events, try_next() only briefly. `collection` None means all
+    collections."""
 
     def __init__(self, connection: Connection, collection: str | None, *, session: object = None,
                  max_await_time_ms: int | None = None, **named: Any) -> None:
@@ -114,7 +114,7 @@ class RemoteChangeStream:
 
     @property
     def resume_token(self) -> Mapping[str, Any]:
-        """Where `resume_after` goes on: behind the last event that was given."""
+        """The token for `resume_after`, to continue after the last returned event."""
         token: Mapping[str, Any] = self._named["resume_after"]
         return token
 
@@ -123,7 +123,7 @@ class RemoteChangeStream:
         return not self._events.is_closed
 
     def poll(self, timeout_s: float | None) -> dict[str, Any] | None:
-        """The next event, or None when there is none in so many seconds."""
+        """The next event, or None after the timeout."""
         item = self._events.next(timeout_s)
         if item is None:
             return None
@@ -132,7 +132,7 @@ class RemoteChangeStream:
         return event
 
     def next(self) -> dict[str, Any]:
-        """Waits for the next event. StopIteration: closed, or the collection is no more."""
+        """Waits for the next event. Raises StopIteration if the stream was closed or the collection is gone."""
         if (event := self.poll(None)) is None:
             raise StopIteration
         return event
@@ -169,12 +169,12 @@ def live_update_of(message: list[Any]) -> LiveUpdate:
 
 
 def row_batch_of(message: list[Any]) -> RowBatch:
-    """Tables have their name, schema, id and columns."""
+    """The tables in the batch have only their id, name and columns."""
     timestamp, tables, changes = message
-    known = {number: SimpleNamespace(id=number, name=name, columns=[
+    by_id = {number: SimpleNamespace(id=number, name=name, columns=[
         SimpleNamespace(name=column, type=type_of_wire(type_)) for column, type_ in columns])
         for number, name, columns in tables}
     return RowBatch(timestamp, tuple([
-        RowChange(known[table], *(                           # type: ignore[arg-type]
+        RowChange(by_id[table], *(                           # type: ignore[arg-type]
             None if part is None else tuple(part) for part in (key, old, new)))
         for table, key, old, new in changes]))

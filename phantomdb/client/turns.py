@@ -1,8 +1,8 @@
-"""Transactions that would meet each other again and again take turns instead.
+"""Transactions that keep conflicting take turns instead.
 
     run(move) --> conflict --> run(move) with its turn: all programs that call `move` go through one lock of the server
 
-A function that has met no conflict takes none, and runs beside all others.
+A function that has had no conflict takes no lock, and runs concurrently with all others.
 """
 from __future__ import annotations
 
@@ -12,19 +12,19 @@ from typing import Any
 
 from phantomdb.core.storage.transactions import HOLD_MAX_S, name_of
 
-TURNS = 1000                             # after a conflict; then the function is tried without them
+TURNS = 1000                             # calls that take turns after a conflict; then it runs without again
 FUNCTIONS_MAX = 10_000
 
 
 class Turns:
-    """Of one client."""
+    """One client's record of which functions take turns."""
 
     def __init__(self) -> None:
         self._left: dict[str, int] = {}
-        self._slow: set[str] = set()                         # others are not to wait for these
+        self._slow: set[str] = set()                         # others must not wait for these
 
     def number(self, function: Callable[..., Any], *, has_failed: bool) -> int | None:
-        """Of the lock that its next try is to take; None: it needs none."""
+        """The number of the lock that the function's next attempt must take; None if it needs none."""
         name = name_of(function)
         left = TURNS if has_failed else self._left.get(name, 0)
         if not left:
@@ -35,7 +35,7 @@ class Turns:
         return int.from_bytes(hashlib.blake2b(name.encode(), digest_size=8).digest(), "big", signed=True)
 
     def note(self, function: Callable[..., Any], took_s: float) -> None:
-        """How long it ran."""
+        """Record how long the function ran."""
         if took_s > HOLD_MAX_S:
             self._slow.add(name_of(function))
 

@@ -1,5 +1,5 @@
-"""Types of columns in messages: [kind, bits, precision, scale, length, is_padded, element, form], up to the last
-that says anything."""
+"""Column types in messages: [kind, bits, precision, scale, length, is_padded, element, form], without trailing
+defaults."""
 from __future__ import annotations
 
 from typing import Any

@@ -1,4 +1,4 @@
-"""Values as bytes and back: MessagePack, with extension types for what SQL and documents have besides.
+"""Values as bytes and back: MessagePack, with extension types for the other types of SQL and documents.
 
     1  decimal                its text
     2  date                   days, int32
@@ -10,7 +10,7 @@
     8  JSON's null            nothing; a plain nil is NULL
     9  a larger whole number  its text
     10 ObjectId               12 bytes
-    11 others of documents    BSON of {"": value}
+    11 other BSON types       BSON of {"": value}
     12 an object of PyMongo   [class, {argument: value}]
 
 Days and microseconds count from 1970-01-01; numbers are big-endian.
@@ -44,7 +44,7 @@ _FIRST, _LAST = ((limit - _EPOCH) // _MICROSECOND for limit in (datetime.datetim
 _CHANGE = {"filter": "_filter", "collation": "_collation", "hint": "_hint"}
 _UPDATE = {**_CHANGE, "update": "_doc", "upsert": "_upsert", "array_filters": "_array_filters"}
 _RESULT = {"raw_result": "raw_result", "acknowledged": "acknowledged"}
-# Classes of PyMongo that are arguments and results: their module, and of each argument that makes one its attribute.
+# PyMongo's classes for arguments and results: each one's module, and the attribute for each constructor argument.
 _OBJECTS: dict[str, tuple[str, dict[str, str]]] = {
     "InsertOneResult": ("results", {"inserted_id": "inserted_id", "acknowledged": "acknowledged"}),
     "InsertManyResult": ("results", {"inserted_ids": "inserted_ids", "acknowledged": "acknowledged"}),
@@ -59,7 +59,7 @@ _OBJECTS: dict[str, tuple[str, dict[str, str]]] = {
 
 
 def _extension(value: Any) -> Any:
-    """What MessagePack has no type for. NotSendable: nor have we."""
+    """Converts a value that MessagePack has no type for. Raises NotSendable if we have none either."""
     if value.__class__ is int:
         return Extension(LARGE_INT, str(value).encode())
     pack = _PACKED.get(value.__class__)
@@ -79,10 +79,10 @@ def _extension(value: Any) -> Any:
         return _bson(value)
     plain: dict[type, Callable[[Any], Any]] = {int: int, float: float, str: str, Mapping: dict, list: list}
     for kind, make in plain.items():
-        if isinstance(value, kind):                          # of a class derived from one, as NumPy's float is
+        if isinstance(value, kind):                          # a subclass, such as NumPy's float
             return make(value)
     if hasattr(value, "item") and hasattr(value, "dtype"):
-        return value.item()                                  # a number of NumPy's
+        return value.item()                                  # a NumPy scalar
     raise NotSendable(foreign(value))
 
 
@@ -97,13 +97,13 @@ def _microseconds(value: datetime.datetime) -> tuple[int, bytes]:
     if value.tzinfo is None:
         return TIMESTAMP, struct.pack(">q", (value - _EPOCH) // _MICROSECOND)
     number = (value - _EPOCH_UTC) // _MICROSECOND
-    if not _FIRST <= number <= _LAST:                        # by its zone's clock it is another year
+    if not _FIRST <= number <= _LAST:                        # in UTC it falls outside Python's years
         raise DatetimeOutOfRange("timestamp out of range")
     return TIMESTAMPTZ, struct.pack(">q", number)
 
 
 def _endless(value: datetime.date) -> tuple[int, bytes]:
-    """The largest number that there is room for, or the smallest."""
+    """Encodes infinity as the largest or smallest number."""
     is_last = str(value)[0] != "-"
     if not isinstance(value, datetime.datetime):
         return DATE, struct.pack(">i", _LAST_32 if is_last else -_LAST_32)
@@ -145,13 +145,13 @@ _PACKED: dict[type, Callable[[Any], tuple[int, bytes]]] = {
 
 
 def _value(code: int, data: bytes) -> Any:
-    """Of an extension type. CorruptionError."""
+    """Decodes an extension type. Raises CorruptionError."""
     read = _READ.get(code)
     if read is None:
         raise CorruptionError(f"a message has a value of unknown type {code}")
     try:
         return read(data)
-    except Exception as error:               # noqa: BLE001 - PyMongo has many, and its classes take anything
+    except Exception as error:               # noqa: BLE001 - PyMongo raises many kinds of errors
         raise CorruptionError(f"a message has a damaged value of type {code}: {error}") from None
 
 
@@ -187,9 +187,9 @@ _READ: dict[int, Callable[[bytes], Any]] = {
 
 
 def _value_of_object(code: int, data: bytes) -> Any:
-    """Objects have no others in them: each would begin anew to count how deep a message is, until the stack ends."""
+    """Objects must not nest: each would restart the count of a message's depth, until the stack overflows."""
     if code == OBJECT:
-        raise CorruptionError("a message has objects of PyMongo in each other")
+        raise CorruptionError("a message has nested PyMongo objects")
     return _value(code, data)
 
 
@@ -199,7 +199,7 @@ _of_object = Codec(_extension, _value_of_object)
 
 
 def unpacked(data: bytes | memoryview) -> Any:
-    """CorruptionError: it is no message."""
+    """Raises CorruptionError if the data is not a message."""
     try:
         return codec.unpack(data)
     except RecursionError as error:

@@ -198,7 +198,7 @@ def test_keys_of_servers_as_text() -> None:
     key = curve.new_key()
     assert curve.read(curve.written(key)) == key
     for text in ("", "abc", curve.written(key) + "a", "ä" * 43):
-        with pytest.raises(phantomdb.PhantomError, match="no key of a server"):
+        with pytest.raises(phantomdb.PhantomError, match="not a server's key"):
             curve.read(text)
 
 

@@ -151,7 +151,7 @@ def test_a_handler_leaves_the_transaction_that_waits_alone(db: RemoteDatabase) -
     holder.sql("SELECT pg_advisory_xact_lock(1)")
     with db.transaction() as txn:
         def handle() -> None:
-            with pytest.raises(InvalidArgument, match="handler of a signal"):
+            with pytest.raises(InvalidArgument, match="signal handler"):
                 txn.sql("SELECT 1")
             refused.append(True)
             holder.rollback()

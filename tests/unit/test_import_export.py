@@ -240,7 +240,7 @@ def test_json_lines_make_a_table(command: Command, tmp_path: Path) -> None:
 def test_standard_input(command: Command, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with open(write(tmp_path / "x.csv", "a,b\n1,x\n"), encoding="utf-8") as file:
         monkeypatch.setattr(sys, "stdin", file)
-        assert command("import", "-") == 1 and "say --table" in command.errors
+        assert command("import", "-") == 1 and "use --table" in command.errors
         assert command("import", "-", "--table", "t", "--format", "csv") == 0, command.errors
     assert command.sql("SELECT * FROM t") == [(1, "x")]
 
@@ -280,18 +280,18 @@ def test_a_script_of_pg_dump(command: Command, tmp_path: Path) -> None:
     (tmp_path / "dump.sql.gz").write_bytes(gzip.compress(DUMP.encode()))
     assert command("import", tmp_path / "dump.sql.gz") == 0, command.errors
     assert "GRANT has no effect here" in command.errors
-    assert "CREATE FUNCTION is passed over" in command.errors and "CREATE TRIGGER is passed over" in command.errors
+    assert "CREATE FUNCTION is skipped" in command.errors and "CREATE TRIGGER is skipped" in command.errors
     assert command.sql("INSERT INTO stock.city (name) VALUES ('Como') RETURNING id") == [(3,)]
     assert command.sql("SELECT name FROM stock.city ORDER BY id") == [("Rome",), (None,), ("Como",)]
     assert command("import", write(tmp_path / "bad.sql", "SELECT 1;\nSELECT nothing;\n")) == 1
-    assert "bad.sql ends there" in command.errors
+    assert "bad.sql stopped there" in command.errors
 
 
 def test_documents_go_into_collections(command: Command, tmp_path: Path) -> None:
     file = write(tmp_path / "city.json", '{"_id": {"$oid": "5f1d7f3e2b9c4a0012345678"}, "at": {"$date": '
                                          '"2024-01-01T00:00:00Z"}}\n{"_id": 7, "tags": ["port"]}\n')
     assert command("import", file) == 0 and "2 rows imported" in command.output, command.errors
-    assert command("import", file) == 1 and "say --append" in command.errors
+    assert command("import", file) == 1 and "use --append" in command.errors
     assert command("export", "city", tmp_path / "out.json") == 0
     assert command("import", tmp_path / "out.json", "--table", "city", "--replace") == 0, command.errors
     assert command.sql("SELECT count(*) FROM city") == [(2,)]

@@ -144,7 +144,7 @@ def test_formats(talk: Talk, name: str, expected: str) -> None:
     assert talk(f"\\format {name}\ncreate table t (id int, name text); insert into t {text}; table t;") == expected
     assert "there is no format" not in talk.errors
     talk("\\format nope", 1)
-    assert "say one of table, csv, jsonl, markdown" in talk.errors
+    assert "use one of table, csv, jsonl, markdown" in talk.errors
 
 
 def test_the_last_statement_needs_no_semicolon(looking: Talk) -> None:
@@ -234,7 +234,8 @@ def test_listings(looking: Talk, command: str, there: list[str], absent: list[st
 @pytest.mark.parametrize(("command", "message"), [
     ("\\nope", "there is no command \\nope"), ("\\q now", "takes no argument"), ("\\i", "takes the path"),
     ("\\i /nope/nope", "No such file"), ("\\copy x", "\\copy: write"), ("\\copy (select 1", "not closed"),
-    ("\\explain", "there was no statement yet"), ("\\h nope", "no help on NOPE"), ("\\timing perhaps", "say on or off"),
+    ("\\explain", "there was no statement yet"), ("\\h nope", "no help on NOPE"),
+    ("\\timing perhaps", "give on or off"),
 ])
 def test_commands_that_cannot_be_done(looking: Talk, command: str, message: str) -> None:
     looking(command, 1)
@@ -264,7 +265,7 @@ def test_files(talk: Talk, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> N
     assert (tmp_path / "n.csv").read_text() == "4\n"
     script.write_text(f"\\i {script}\n")
     talk(f"\\i {script}", 1)
-    assert "more than 50 files" in talk.errors and talk.shell.include_depth == 0
+    assert "more than 50 nested files" in talk.errors and talk.shell.include_depth == 0
 
 
 def test_copy_from_the_lines_that_follow(talk: Talk, tmp_path: Path) -> None:
@@ -276,7 +277,7 @@ def test_copy_from_the_lines_that_follow(talk: Talk, tmp_path: Path) -> None:
     script.write_text("copy t from stdin (format csv);\n5,x\n\\.\nselect max(a) from t;")
     assert " 5\n" in talk(f"\\i {script}\n")
     talk("copy t from stdin; select 1;\n", 1)
-    assert "nothing can stand behind it" in talk.errors and talk.shell.collected is None
+    assert "nothing may follow it" in talk.errors and talk.shell.collected is None
     talk("copy t from stdin;\nx\ty\n\\.\n", 1)
     assert "line 1: invalid input syntax" in talk.errors
 
@@ -322,7 +323,7 @@ def test_commands_of_the_command_line(tmp_path: Path, monkeypatch: pytest.Monkey
     assert main(monkeypatch, "shell", folder, "--read-only", "-c", "insert into t values (1)") == 1
     assert "read_only_transaction" in capsys.readouterr().err
     assert main(monkeypatch, "shell", folder, "--format", "xml") == 1
-    assert "say one of" in capsys.readouterr().err
+    assert "use one of" in capsys.readouterr().err
 
 
 @pytest.mark.usefixtures("ctrl_c")                           # the child would ignore what we do
