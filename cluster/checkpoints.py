@@ -68,7 +68,7 @@ encode = msgspec.msgpack.Encoder().encode
 decode = msgspec.msgpack.Decoder(CheckpointMessage).decode
 
 
-class Source(Protocol):
+class CheckpointSource(Protocol):
     """A replica's own checkpoints."""
 
     def checkpoint(self) -> Checkpoint | None:
@@ -78,7 +78,7 @@ class Source(Protocol):
         """None: the checkpoint no longer exists. Each call extends its lifetime."""
 
 
-class Target(Protocol):
+class CheckpointTarget(Protocol):
     """Stores an incoming checkpoint."""
 
     def begin(self, checkpoint: Checkpoint) -> list[int]:
@@ -88,7 +88,7 @@ class Target(Protocol):
         """Append to a file."""
 
 
-def answer(request: Request, source: Source) -> Description | Piece | None:
+def answer(request: Request, source: CheckpointSource) -> Description | Piece | None:
     if not request.key:
         checkpoint = source.checkpoint()
         return Description(request.to, request.sender, checkpoint) if checkpoint else None
@@ -100,7 +100,7 @@ class Fetch:
     """The receiver's side: requests pieces in order, PIECES_ASKED ahead, and writes them in order. `source` is the
     replica that said "behind"; when another replica says it, a new Fetch takes over."""
 
-    def __init__(self, replica: int, source: int, target: Target, retry_s: float = 1.0,
+    def __init__(self, replica: int, source: int, target: CheckpointTarget, retry_s: float = 1.0,
                  piece_bytes: int = PIECE_BYTES) -> None:
         self.replica, self.source = replica, source
         self.target = target

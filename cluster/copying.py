@@ -7,7 +7,9 @@ from collections.abc import Callable
 from queue import Empty, SimpleQueue
 from time import monotonic, sleep
 
-from phantomdb.cluster.checkpoints import Checkpoint, Fetch, CheckpointMessage, Piece, Request, Source, Target, answer
+from phantomdb.cluster.checkpoints import (
+    Checkpoint, CheckpointMessage, CheckpointSource, CheckpointTarget, Fetch, Piece, Request, answer,
+)
 from phantomdb.core.errors import PhantomError
 
 TICK_S = 0.2
@@ -17,8 +19,9 @@ class Copying:
     """This thread calls `send` and `arrived`. After `arrived` nothing is fetched until `resume`. `bytes_per_second`
     limits sending; 0 means no limit."""
 
-    def __init__(self, replica: int, source: Source, target: Target, send: Callable[[CheckpointMessage], None],
-                 arrived: Callable[[Checkpoint], None], bytes_per_second: int = 0) -> None:
+    def __init__(self, replica: int, source: CheckpointSource, target: CheckpointTarget,
+                 send: Callable[[CheckpointMessage], None], arrived: Callable[[Checkpoint], None],
+                 bytes_per_second: int = 0) -> None:
         self.replica = replica
         self.source, self.target = source, target            # the source may be replaced
         self._send, self._arrived = send, arrived

@@ -42,8 +42,8 @@ def _empty(files: FileSystem, folder: str) -> None:
 
 
 class OutgoingCheckpoints:
-    """Implements cluster.checkpoints.Source. Creating a checkpoint takes a while and waits for a majority, so a thread
-    does it. Until then checkpoint() returns None, and the receiver asks again."""
+    """Implements cluster.checkpoints.CheckpointSource. Creating a checkpoint takes a while and waits for a majority, so
+    a thread does it. Until then checkpoint() returns None, and the receiver asks again."""
 
     def __init__(self, store: LocalStore) -> None:
         self._store, self._files = store, store.file_system
@@ -107,7 +107,7 @@ class OutgoingCheckpoints:
 
 
 class IncomingCheckpoint:
-    """Implements cluster.checkpoints.Target. Completely received files survive a restart."""
+    """Implements cluster.checkpoints.CheckpointTarget. Completely received files survive a restart."""
 
     def __init__(self, files: FileSystem, directory: str) -> None:
         self._files, self._directory = files, directory

@@ -40,7 +40,7 @@ CREATE INDEX flights_dest ON flights (dest);
 """
 ORDER = ("airlines", "airports", "planes", "weather", "flights")         # a table after those it points to
 Row = tuple[Any, ...]
-Source = list[dict[str, Any]]
+Flights = list[dict[str, Any]]
 
 
 def arrow_tables() -> dict[str, pa.Table]:
@@ -73,17 +73,17 @@ class Question(NamedTuple):
 
     text: str
     sql: str
-    answer: Callable[[Source, dict[str, pa.Table]], list[Row]]
+    answer: Callable[[Flights, dict[str, pa.Table]], list[Row]]
 
 
-def _routes(flights: Source, data: dict[str, pa.Table]) -> list[Row]:
+def _routes(flights: Flights, data: dict[str, pa.Table]) -> list[Row]:
     names = dict(zip(data["airports"]["faa"].to_pylist(), data["airports"]["name"].to_pylist(), strict=True))
     counts = Counter((flight["origin"], flight["dest"]) for flight in flights)
     rows = [(origin, names[dest], count) for (origin, dest), count in counts.items() if dest in names]
     return sorted(rows, key=lambda row: (-row[2], row[1]))[:5]
 
 
-def _quantiles(flights: Source, data: dict[str, pa.Table]) -> list[Row]:
+def _quantiles(flights: Flights, data: dict[str, pa.Table]) -> list[Row]:
     names = dict(zip(data["airlines"]["carrier"].to_pylist(), data["airlines"]["name"].to_pylist(), strict=True))
     delays = defaultdict(list)
     for flight in flights:
@@ -102,7 +102,7 @@ def _percentile(values: list[int], share: float) -> float:
     return values[low] + (values[high] - values[low]) * (position - low)
 
 
-def _days(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
+def _days(flights: Flights, _data: dict[str, pa.Table]) -> list[Row]:
     delays = defaultdict(list)
     for flight in flights:
         if flight["dep_delay"] is not None:
@@ -113,7 +113,7 @@ def _days(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
     return sorted(worst, key=lambda row: -row[2])[:5]
 
 
-def _turnarounds(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
+def _turnarounds(flights: Flights, _data: dict[str, pa.Table]) -> list[Row]:
     days = defaultdict(list)
     for flight in flights:
         if flight["tailnum"] is not None:
@@ -123,7 +123,7 @@ def _turnarounds(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
     return sorted(gaps, key=lambda row: (-row[1], row[0]))[:5]
 
 
-def _rain(flights: Source, data: dict[str, pa.Table]) -> list[Row]:
+def _rain(flights: Flights, data: dict[str, pa.Table]) -> list[Row]:
     rain = {(row["origin"], row["time_hour"]): row["precip"] for row in data["weather"].to_pylist()}
     delays: dict[str, list[int]] = defaultdict(list)
     for flight in flights:
@@ -135,7 +135,7 @@ def _rain(flights: Source, data: dict[str, pa.Table]) -> list[Row]:
                   key=lambda row: row[2])
 
 
-def _totals(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
+def _totals(flights: Flights, _data: dict[str, pa.Table]) -> list[Row]:
     counts: Counter[tuple[str | None, int | None]] = Counter()
     for flight in flights:
         quarter = (flight["month"] + 2) // 3
@@ -144,7 +144,7 @@ def _totals(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
     return sorted(rows, key=lambda row: (row[0] or "~", row[1] or 9))
 
 
-def _chain(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
+def _chain(flights: Flights, _data: dict[str, pa.Table]) -> list[Row]:
     longest = (0, "")
     planes = defaultdict(list)
     for flight in flights:
@@ -159,13 +159,13 @@ def _chain(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
     return [(longest[1], -longest[0])]
 
 
-def _unknown(flights: Source, data: dict[str, pa.Table]) -> list[Row]:
+def _unknown(flights: Flights, data: dict[str, pa.Table]) -> list[Row]:
     known = set(data["planes"]["tailnum"].to_pylist())
     unknown = [flight for flight in flights if flight["tailnum"] is not None and flight["tailnum"] not in known]
     return [(len({flight["tailnum"] for flight in unknown}), len(unknown))]
 
 
-def _cancelled(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
+def _cancelled(flights: Flights, _data: dict[str, pa.Table]) -> list[Row]:
     counts: dict[int, list[int]] = defaultdict(lambda: [0, 0])
     for flight in flights:
         counts[flight["month"]][0] += flight["dep_time"] is None
@@ -174,7 +174,7 @@ def _cancelled(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
     return sorted(rows, key=lambda row: -row[2])[:3]
 
 
-def _farthest(flights: Source, _data: dict[str, pa.Table]) -> list[Row]:
+def _farthest(flights: Flights, _data: dict[str, pa.Table]) -> list[Row]:
     best: dict[str, tuple[int, str, int]] = {}
     for flight in flights:
         rank = (-flight["distance"], flight["dest"], flight["flight"])

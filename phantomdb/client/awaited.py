@@ -27,7 +27,7 @@ from phantomdb.core.resource import Resource
 from phantomdb.core.storage.transactions import Isolation
 
 if TYPE_CHECKING:
-    from phantomdb.client.connection import Connection
+    from phantomdb.client.connection import ServerConnection
     from phantomdb.core.query.result import Result
     from phantomdb.frontends.graphql.frontend import GraphqlResult
 
@@ -117,7 +117,7 @@ class _Coroutines:
 class Awaited:
     """Makes an object's methods awaitable; those that return an iterator return a list instead."""
 
-    def __init__(self, target: Any, threads: Threads, connection: Callable[[], Connection]) -> None:
+    def __init__(self, target: Any, threads: Threads, connection: Callable[[], ServerConnection]) -> None:
         self._target, self._threads, self._connection = target, threads, connection
 
     def __getattr__(self, name: str) -> Any:
@@ -221,8 +221,8 @@ class AwaitedQueryMethods(Resource):
     _target: Any
     _threads: Threads
 
-    def _connection(self) -> Connection:
-        connection: Connection = self._target._connection()
+    def _connection(self) -> ServerConnection:
+        connection: ServerConnection = self._target._connection()
         return connection
 
     async def _do(self, method: str, *arguments: Any, **named: Any) -> Any:

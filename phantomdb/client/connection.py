@@ -41,7 +41,7 @@ _COMMIT = re.compile(r"\s*(commit|end)\b", re.IGNORECASE)
 _COMMITTED = ["rows", None, None, None, "COMMIT", -1, None, (), 0, None]
 
 
-class Connection:
+class ServerConnection:
     """Runs one call at a time. Other threads wait, such as those that read the further pages of a result."""
 
     def __init__(self, target: Target) -> None:
@@ -335,21 +335,21 @@ class Connections:
         self.target = target
         self._threads = threading.local()
         self._mutex = threading.Lock()
-        self._idle: list[Connection] = []                    # the mutex guards this and `_all`
-        self._all: weakref.WeakSet[Connection] = weakref.WeakSet()
+        self._idle: list[ServerConnection] = []              # the mutex guards this and `_all`
+        self._all: weakref.WeakSet[ServerConnection] = weakref.WeakSet()
         self.is_closed = False
         self.tables: set[str] = set()                        # names known to be tables, not collections
         _clients.add(self)
 
-    def of_thread(self) -> Connection:
-        connection: Connection | None = getattr(self._threads, "connection", None)
+    def of_thread(self) -> ServerConnection:
+        connection: ServerConnection | None = getattr(self._threads, "connection", None)
         if connection is None or not connection.is_open:
             connection = self._threads.connection = self.take()
         elif connection.is_calling and connection.is_calling_here():
             return self.take()                               # a separate one for the signal handler
         return connection
 
-    def take(self) -> Connection:
+    def take(self) -> ServerConnection:
         """A connection for the caller alone, who must give_back() or close it."""
         self._require()
         with self._mutex:
@@ -371,18 +371,18 @@ class Connections:
         if self.is_closed:
             raise DatabaseClosed
 
-    def _new_connection(self) -> Connection:
+    def _new_connection(self) -> ServerConnection:
         """A dying server may still accept a connection; then another server is found or started."""
         deadline_s = time.monotonic() + (FIRST_TIMEOUT_S if self.target.is_folder else 0.0)
         while True:
             try:
-                return Connection(self.target)
+                return ServerConnection(self.target)
             except ConnectionLost:
                 if time.monotonic() >= deadline_s:
                     raise
                 time.sleep(PAUSE_S)
 
-    def give_back(self, connection: Connection) -> None:
+    def give_back(self, connection: ServerConnection) -> None:
         with self._mutex:
             self._idle.append(connection)
 

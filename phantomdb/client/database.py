@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
-from phantomdb.client.connection import Connection, Connections
+from phantomdb.client.connection import ServerConnection, Connections
 from phantomdb.client.files import copy_of
 from phantomdb.client.files import run as copied
 from phantomdb.client.errors import AnswerLost, NotSendable
@@ -68,7 +68,7 @@ class QueryMethods(Resource):
 
     _connections: Connections
 
-    def _connection(self) -> Connection:
+    def _connection(self) -> ServerConnection:
         raise NotImplementedError
 
     def __getattr__(self, name: str) -> NoReturn:
@@ -137,7 +137,7 @@ class RemoteTransaction(QueryMethods):
     def __init__(self, connections: Connections, isolation: Isolation, turn: int | None = None, holds: bool = False
                  ) -> None:
         self._connections, self.isolation = connections, isolation
-        self._own: Connection | None = connections.take()
+        self._own: ServerConnection | None = connections.take()
         self.commit_timestamp: int | None = None
         try:
             self.snapshot_timestamp: int = self._call("begin", isolation, turn, *((True,) if holds else ()))
@@ -148,7 +148,7 @@ class RemoteTransaction(QueryMethods):
         self.age = self.snapshot_timestamp
         self.kv = RemoteKeyValue(self._connection)
 
-    def _connection(self) -> Connection:
+    def _connection(self) -> ServerConnection:
         if self._own is None:
             raise TransactionClosed
         return self._own
@@ -236,7 +236,7 @@ class RemoteDatabase(QueryMethods):
         self.kv = RemoteKeyValue(self._connections.of_thread, self._connections.take)
         self._connections.of_thread()                        # errors are raised here
 
-    def _connection(self) -> Connection:
+    def _connection(self) -> ServerConnection:
         return self._connections.of_thread()
 
     def _call(self, method: str, *arguments: Any) -> Any:

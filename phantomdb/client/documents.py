@@ -22,7 +22,7 @@ from phantomdb.frontends.document.names import check_name
 from phantomdb.frontends.document.values import Document, InvalidDocument
 
 if TYPE_CHECKING:
-    from phantomdb.client.connection import Connection, Connections
+    from phantomdb.client.connection import ServerConnection, Connections
 
 
 class RemoteDocuments:
@@ -30,7 +30,7 @@ class RemoteDocuments:
 
     name = "main"
 
-    def __init__(self, connection: Callable[[], Connection], connections: Connections) -> None:
+    def __init__(self, connection: Callable[[], ServerConnection], connections: Connections) -> None:
         self._connection, self._take, self._tables = connection, connections.take, connections.tables
 
     def __eq__(self, other: object) -> bool:
@@ -39,13 +39,13 @@ class RemoteDocuments:
     def __hash__(self) -> int:
         return hash(self._connection)
 
-    def of(self, session: Any) -> Connection:
+    def of(self, session: Any) -> ServerConnection:
         """The connection that a call runs on; `session` is a transaction or None."""
         if session is None:
             return self._connection()
         if not hasattr(session, "_connection"):
             raise TypeError("session must be a transaction: with db.transaction() as txn: ...(..., session=txn)")
-        connection: Connection = session._connection()
+        connection: ServerConnection = session._connection()
         return connection
 
     def call(self, collection: str | None, method: str, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:

@@ -16,7 +16,7 @@ from phantomdb.client.errors import ConnectionLost, FileLost
 from phantomdb.core.query.result import Result
 
 if TYPE_CHECKING:
-    from phantomdb.client.connection import Connection
+    from phantomdb.client.connection import ServerConnection
     from phantomdb.core.query.transfer.files import FileFormat
     from phantomdb.core.query.transfer.importing import Done, Import
 
@@ -72,7 +72,7 @@ def copy_of(text: str, parameters: Any) -> Copy | None:
     return Copy(text, others, key, file, is_read)
 
 
-def run(connection: Connection, copy: Copy) -> Result:
+def run(connection: ServerConnection, copy: Copy) -> Result:
     """Raises the errors of COPY."""
     from phantomdb.core.query.transfer.export import appearing
     from phantomdb.core.query.transfer.files import opened
@@ -91,7 +91,8 @@ def run(connection: Connection, copy: Copy) -> Result:
     return Result(tag="COPY", row_count=count)
 
 
-def with_file(connection: Connection, file: IO[bytes], use: Callable[[int], T], report: Report | None = None) -> T:
+def with_file(connection: ServerConnection, file: IO[bytes], use: Callable[[int], T], report: Report | None = None
+              ) -> T:
     """Uploads a file and passes its number to `use`. Retries if the server was lost meanwhile and the file is
     seekable."""
     start = file.tell() if file.seekable() else None
@@ -105,7 +106,7 @@ def with_file(connection: Connection, file: IO[bytes], use: Callable[[int], T], 
     raise AssertionError
 
 
-def _upload(connection: Connection, file: IO[bytes], report: Report | None) -> int:
+def _upload(connection: ServerConnection, file: IO[bytes], report: Report | None) -> int:
     number: int = connection.call("upload", None, file.read(PIECE_BYTES))[1]
     sent = 0
     while data := file.read(PIECE_BYTES):
@@ -116,7 +117,7 @@ def _upload(connection: Connection, file: IO[bytes], report: Report | None) -> i
     return number
 
 
-def download(connection: Connection, number: int, file: IO[bytes]) -> None:
+def download(connection: ServerConnection, number: int, file: IO[bytes]) -> None:
     data = b" " * PIECE_BYTES
     while len(data) == PIECE_BYTES:
         try:
@@ -126,7 +127,7 @@ def download(connection: Connection, number: int, file: IO[bytes]) -> None:
         file.write(data)
 
 
-def import_(connection: Connection, file: IO[bytes], job: Import, report: Report) -> Done:
+def import_(connection: ServerConnection, file: IO[bytes], job: Import, report: Report) -> Done:
     """Like `phantomdb import`; sets job.name to the table's actual name."""
     from phantomdb.core.query.transfer.importing import Done
     started = time.perf_counter()
@@ -139,7 +140,7 @@ def import_(connection: Connection, file: IO[bytes], job: Import, report: Report
     return Done(rows, file.tell(), time.perf_counter() - started, refused, created, notes, preview)
 
 
-def export(connection: Connection, what: str, file: IO[bytes], form: FileFormat) -> int:
+def export(connection: ServerConnection, what: str, file: IO[bytes], form: FileFormat) -> int:
     """Writes the rows of a table or a query, and returns their number."""
     _, rows, number = connection.call("export", what, {name: getattr(form, name) for name in form.__slots__})
     download(connection, number, file)

@@ -10,7 +10,7 @@ from phantomdb.core.errors import PhantomError, SnapshotClosed
 from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S
 
 if TYPE_CHECKING:
-    from phantomdb.client.connection import Connection
+    from phantomdb.client.connection import ServerConnection
 
 
 def _bytes(value: Any) -> bytes:
@@ -25,7 +25,7 @@ def _bound(value: Any) -> bytes | None:
 class RemoteReader:
     """The read methods that `db.kv` and its snapshots share."""
 
-    def _ask(self, method: str, *arguments: Any) -> tuple[Connection, list[Any]]:
+    def _ask(self, method: str, *arguments: Any) -> tuple[ServerConnection, list[Any]]:
         """The connection that was asked, and the answer."""
         raise NotImplementedError
 
@@ -57,10 +57,11 @@ class RemoteKeyValue(RemoteReader):
     """`kv` of a transaction or of a database. Only a database passes `take`, which returns a connection for a
     snapshot."""
 
-    def __init__(self, connection: Callable[[], Connection], take: Callable[[], Connection] | None = None) -> None:
+    def __init__(self, connection: Callable[[], ServerConnection], take: Callable[[], ServerConnection] | None = None
+                 ) -> None:
         self._connection, self._take = connection, take
 
-    def _ask(self, method: str, *arguments: Any) -> tuple[Connection, list[Any]]:
+    def _ask(self, method: str, *arguments: Any) -> tuple[ServerConnection, list[Any]]:
         connection = self._connection()
         return connection, connection.call("kv", method, *arguments)
 
@@ -96,7 +97,7 @@ class RemoteKeyValue(RemoteReader):
 class RemoteSnapshot(RemoteReader):
     """Made by RemoteKeyValue.snapshot(). It has its own connection."""
 
-    def __init__(self, connection: Connection, as_of: int) -> None:
+    def __init__(self, connection: ServerConnection, as_of: int) -> None:
         self._own = connection
         try:
             self._number, self.timestamp = connection.call("kv", "snapshot", as_of)[1]
@@ -104,7 +105,7 @@ class RemoteSnapshot(RemoteReader):
             connection.close()
             raise
 
-    def _ask(self, method: str, *arguments: Any) -> tuple[Connection, list[Any]]:
+    def _ask(self, method: str, *arguments: Any) -> tuple[ServerConnection, list[Any]]:
         if not self._own.is_open:
             raise SnapshotClosed
         return self._own, self._own.call("snapshot", self._number, method, *arguments)

@@ -5,10 +5,10 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from phantomdb.client.connection import Connection
+    from phantomdb.client.connection import ServerConnection
 
 
-def items_of(connection: Connection, answer: list[Any]) -> Iterator[Any]:
+def items_of(connection: ServerConnection, answer: list[Any]) -> Iterator[Any]:
     """The items of an answer and of its further pages."""
     _, page, number = answer
     if number is None:
@@ -23,7 +23,7 @@ def items_of(connection: Connection, answer: list[Any]) -> Iterator[Any]:
 class _Rest:
     """The pages that are still on the server."""
 
-    def __init__(self, connection: Connection, number: int) -> None:
+    def __init__(self, connection: ServerConnection, number: int) -> None:
         self._connection, self._number = connection, number
         self._is_over = False
 

@@ -9,7 +9,7 @@ from phantomdb.client.database import QueryMethods
 from phantomdb.core.query.errors import TransactionAborted
 
 if TYPE_CHECKING:
-    from phantomdb.client.connection import Connection, Connections
+    from phantomdb.client.connection import ServerConnection, Connections
     from phantomdb.core.query.result import Result
     from phantomdb.core.storage.transactions import Isolation
 
@@ -25,7 +25,7 @@ class RemoteSession(QueryMethods):
         self._own.isolation = isolation
         self._own.call("isolation", isolation)
 
-    def _connection(self) -> Connection:
+    def _connection(self) -> ServerConnection:
         return self._own
 
     @property

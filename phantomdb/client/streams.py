@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from types import SimpleNamespace, TracebackType
 from typing import Any, Generic, Self, TypeVar
 
-from phantomdb.client.connection import LOSSES_MAX, Connection
+from phantomdb.client.connection import LOSSES_MAX, ServerConnection
 from phantomdb.client.errors import ConnectionLost
 from phantomdb.client.types import type_of_wire
 from phantomdb.core.query.live import LiveUpdate, RowStep
@@ -25,7 +25,7 @@ class RemoteSubscription(Resource, Generic[T]):
     server was lost or Ctrl-C has ended next(): `since` is the position of the argument that names the commit to resume
     after. Without `since` it starts over, as a live query does."""
 
-    def __init__(self, connection: Connection, kind: str, arguments: tuple[Any, ...], read: Callable[[Any], T],
+    def __init__(self, connection: ServerConnection, kind: str, arguments: tuple[Any, ...], read: Callable[[Any], T],
                  timeout_s: float | None = None, since: int | None = None) -> None:
         self._connection, self._read, self.timeout_s = connection, read, timeout_s
         self._kind, self._arguments, self._since = kind, list(arguments), since
@@ -102,7 +102,7 @@ class RemoteChangeStream:
     """Like PyMongo's ChangeStream: iterating waits for events, try_next() only briefly. `collection` None means all
     collections."""
 
-    def __init__(self, connection: Connection, collection: str | None, *, session: object = None,
+    def __init__(self, connection: ServerConnection, collection: str | None, *, session: object = None,
                  max_await_time_ms: int | None = None, **named: Any) -> None:
         self._await_s = AWAIT_S if max_await_time_ms is None else max_await_time_ms / 1000
         self._named = {name: value for name, value in named.items() if value is not None}

@@ -9,7 +9,7 @@ from starlette.responses import Response
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.query.session_state import require
 from phantomdb.core.roles import Role
-from phantomdb.server.operations import Call, Operation, json_response
+from phantomdb.server.operations import Call, HttpOperation, json_response
 
 
 class BackupRequest(msgspec.Struct, forbid_unknown_fields=True):
@@ -39,5 +39,5 @@ async def backup(call: Call[BackupRequest]) -> Response:
     return json_response(Backup(body.path), 201)
 
 
-OPERATIONS = (Operation("POST", "/backup", backup, "Copy the database to a folder of the server's machine",
-                        body=BackupRequest, answer=Backup, status=201),)
+OPERATIONS = (HttpOperation("POST", "/backup", backup, "Copy the database to a folder of the server's machine",
+                            body=BackupRequest, answer=Backup, status=201),)

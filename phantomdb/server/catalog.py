@@ -12,7 +12,7 @@ from phantomdb.core.catalog.references import path_of, relations_from
 from phantomdb.core.catalog.virtual_objects import default_of, index_definition, index_part
 from phantomdb.core.query.planning.counts import row_count
 from phantomdb.server.json_values import encode
-from phantomdb.server.operations import JSON, Call, Operation
+from phantomdb.server.operations import JSON, Call, HttpOperation
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
@@ -119,5 +119,5 @@ def _table(session: Session, catalog: Catalog, schema: Schema, table: Table) -> 
         row_count(session.engine, table), table.comment)
 
 
-OPERATIONS = (Operation("GET", "/catalog", get, "Tables, collections and views, with columns, keys and indexes",
-                        answer=CatalogAnswer),)
+OPERATIONS = (HttpOperation("GET", "/catalog", get, "Tables, collections and views, with columns, keys and indexes",
+                            answer=CatalogAnswer),)

@@ -18,7 +18,7 @@ HEAD_BYTES_MAX = 64 << 10
 READ_TIMEOUT_S = 30.0                    # for a client to read what is buffered: 64 KiB or a piece of a stream
 
 
-class Connection(Protocol):               # type: ignore[misc]
+class TimedHttpProtocol(Protocol):        # type: ignore[misc]
     """uvicorn's HTTP protocol with two timers."""
 
     head_timeout_s, read_timeout_s = HEAD_TIMEOUT_S, READ_TIMEOUT_S

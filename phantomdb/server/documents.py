@@ -24,7 +24,7 @@ from starlette.responses import Response
 from phantomdb.core.errors import PhantomError
 from phantomdb.server.document_files import MEDIA_TYPES, write_documents
 from phantomdb.server.failures import Invalid, NotFound, RequestError
-from phantomdb.server.operations import JSON, Call, Operation
+from phantomdb.server.operations import JSON, Call, HttpOperation
 from phantomdb.server.pages import Pages
 from phantomdb.server.streams import Pieces, streamed, wanted
 
@@ -239,15 +239,15 @@ def _body(method: str) -> type:
     return msgspec.defstruct(f"{method.title().replace('_', '')}Arguments", [*required, *optional])
 
 
-def _method(name: str) -> Operation:
+def _method(name: str) -> HttpOperation:
     async def run(call: Call[dict[str, Any]]) -> Response:
         size = call.body.get("batch_size")
         return await _answer(call, call.path.name, name, call.body, size if isinstance(size, int) else None)
 
-    return Operation("POST", f"/collections/{{name}}/{name}", run, f"{name}() of PyMongo's collections",
-                     path_types=CollectionPath, body=_body(name), read=decode,
-                     answer=Documents if METHODS[name].to_answer is None else dict,
-                     answer_types=(JSON, *MEDIA_TYPES) if METHODS[name].to_answer is None else (JSON,))
+    return HttpOperation("POST", f"/collections/{{name}}/{name}", run, f"{name}() of PyMongo's collections",
+                         path_types=CollectionPath, body=_body(name), read=decode,
+                         answer=Documents if METHODS[name].to_answer is None else dict,
+                         answer_types=(JSON, *MEDIA_TYPES) if METHODS[name].to_answer is None else (JSON,))
 
 
 async def search(call: Call[None]) -> Response:
@@ -291,13 +291,14 @@ async def delete_document(call: Call[None]) -> Response:
 
 
 OPERATIONS = (
-    Operation("GET", "/collections", list_collections, "Collections, including SQL tables",
-              answer=Collections),
-    Operation("GET", "/collections/{name}", search, "Documents, page by page", path_types=CollectionPath, query=Search,
-              answer=Documents, answer_types=(JSON, *MEDIA_TYPES)),
-    Operation("GET", "/collections/{name}/{id:path}", get_document, "A document", path_types=DocumentPath, answer=dict),
-    Operation("PUT", "/collections/{name}/{id:path}", put_document, "Replace or add a document",
-              path_types=DocumentPath, body=dict, read=decode, answer=dict),
-    Operation("DELETE", "/collections/{name}/{id:path}", delete_document, "Remove a document", path_types=DocumentPath,
-              answer=dict),
+    HttpOperation("GET", "/collections", list_collections, "Collections, including SQL tables",
+                  answer=Collections),
+    HttpOperation("GET", "/collections/{name}", search, "Documents, page by page", path_types=CollectionPath,
+                  query=Search, answer=Documents, answer_types=(JSON, *MEDIA_TYPES)),
+    HttpOperation("GET", "/collections/{name}/{id:path}", get_document, "A document", path_types=DocumentPath,
+                  answer=dict),
+    HttpOperation("PUT", "/collections/{name}/{id:path}", put_document, "Replace or add a document",
+                  path_types=DocumentPath, body=dict, read=decode, answer=dict),
+    HttpOperation("DELETE", "/collections/{name}/{id:path}", delete_document, "Remove a document",
+                  path_types=DocumentPath, answer=dict),
     *map(_method, METHODS))

@@ -10,7 +10,7 @@ from starlette.responses import Response
 from phantomdb.core.query.session import Session
 from phantomdb.core.roles import Role
 from phantomdb.server.failures import WrongMediaType
-from phantomdb.server.operations import Call, Operation, json_response
+from phantomdb.server.operations import Call, HttpOperation, json_response
 
 MEDIA_TYPE = "application/octet-stream"
 
@@ -71,5 +71,5 @@ def _load(session: Session, upload: Upload, file: IO[bytes]) -> Imported:
     return Imported(done.rows, done.created, list(done.notes), preview)
 
 
-OPERATIONS = (Operation("POST", "/import", post, "Load a file into a table; the body is the file", query=Upload,
-                        file_type=MEDIA_TYPE, answer=Imported),)
+OPERATIONS = (HttpOperation("POST", "/import", post, "Load a file into a table; the body is the file", query=Upload,
+                            file_type=MEDIA_TYPE, answer=Imported),)

@@ -29,7 +29,7 @@ from phantomdb.core.tables.subscription import Subscription
 from phantomdb.server import failures
 from phantomdb.server.failures import RequestError, WrongMediaType
 from phantomdb.server.graphql_requests import GraphqlRequest, GraphqlRequests, errors_of, was_refused
-from phantomdb.server.graphql_socket import Connection
+from phantomdb.server.graphql_socket import GraphqlSocket
 
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.frontend import GraphqlResult
@@ -92,7 +92,7 @@ def routes(service: Service) -> Iterable[BaseRoute]:
         return begun.json
 
     async def connect(socket: WebSocket) -> None:
-        await Connection(service, requests, socket).serve()
+        await GraphqlSocket(service, requests, socket).serve()
 
     return [route for path in (PATH, f"{PATH}/") for route in (
         Route(path, answer, methods=["GET", "POST"]), WebSocketRoute(path, connect))]

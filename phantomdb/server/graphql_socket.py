@@ -69,7 +69,7 @@ class _Broken(Exception):
         self.code, self.reason = code, reason
 
 
-class Connection:
+class GraphqlSocket:
     def __init__(self, service: Service, requests: GraphqlRequests, socket: WebSocket) -> None:
         self._service, self._requests, self._socket = service, requests, socket
         self._caller: Caller | None = None

@@ -7,7 +7,7 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.errors import DatabaseClosed
-from phantomdb.server.operations import Call, Operation, json_response
+from phantomdb.server.operations import Call, HttpOperation, json_response
 
 
 class Health(msgspec.Struct):
@@ -29,5 +29,5 @@ async def ready(call: Call[None]) -> Response:
 
 
 OPERATIONS = (
-    Operation("GET", "/health", health, "Whether the server is alive", answer=Health),
-    Operation("GET", "/ready", ready, "Whether the server is ready for requests", answer=Health))
+    HttpOperation("GET", "/health", health, "Whether the server is alive", answer=Health),
+    HttpOperation("GET", "/ready", ready, "Whether the server is ready for requests", answer=Health))

@@ -12,7 +12,7 @@ from prometheus_client.core import GaugeMetricFamily, Metric
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 from starlette.responses import Response
 
-from phantomdb.server.operations import Call, Operation
+from phantomdb.server.operations import Call, HttpOperation
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service
@@ -69,4 +69,5 @@ async def get(call: Call[None]) -> Response:
     return Response(await service.run_here(figures), headers={"Content-Type": CONTENT_TYPE_LATEST})
 
 
-OPERATIONS = (Operation("GET", "/metrics", get, "Figures for Prometheus", answer=str, answer_types=("text/plain",)),)
+OPERATIONS = (HttpOperation("GET", "/metrics", get, "Figures for Prometheus", answer=str,
+                            answer_types=("text/plain",)),)

@@ -9,7 +9,7 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb import __version__
-from phantomdb.server.operations import JSON, Call, Operation
+from phantomdb.server.operations import JSON, Call, HttpOperation
 
 _REFERENCE = "#/components/schemas/{name}"
 
@@ -29,17 +29,17 @@ class Error(msgspec.Struct):
     error: ErrorFacts
 
 
-def with_description(operations: Sequence[Operation]) -> list[Operation]:
+def with_description(operations: Sequence[HttpOperation]) -> list[HttpOperation]:
     """The operations, and one that describes them all."""
     text = msgspec.json.encode(description(operations))
 
     async def get(_call: Call[None]) -> Response:
         return Response(text, media_type=JSON)
 
-    return [*operations, Operation("GET", "/openapi.json", get, "This description", answer=dict)]
+    return [*operations, HttpOperation("GET", "/openapi.json", get, "This description", answer=dict)]
 
 
-def description(operations: Iterable[Operation]) -> dict[str, Any]:
+def description(operations: Iterable[HttpOperation]) -> dict[str, Any]:
     """An OpenAPI document."""
     paths: dict[str, dict[str, Any]] = {}
     used: dict[type, None] = {Error: None}
@@ -58,7 +58,7 @@ def description(operations: Iterable[Operation]) -> dict[str, Any]:
         "security": [{}, {"key": []}]}
 
 
-def _operation(operation: Operation, schemas: dict[type, Any]) -> dict[str, Any]:
+def _operation(operation: HttpOperation, schemas: dict[type, Any]) -> dict[str, Any]:
     schema = schemas.get(operation.answer or type(None), {"type": "object"})
     content = {kind: {"schema": schema} if kind == JSON else {} for kind in operation.answer_types}
     description: dict[str, Any] = {

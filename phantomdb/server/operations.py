@@ -1,8 +1,8 @@
 """The server's routes as a table: each operation declares its input and output by types.
 
-    Operation("POST", "/sql", handler, summary, body=Statement, answer=Rows)
-        |                                   |
-        |                                   '--> checked by msgspec before the handler is called; Invalid says where
+    HttpOperation("POST", "/sql", handler, summary, body=Statement, answer=Rows)
+        |                                       |
+        |                                       '--> checked by msgspec before the handler is called; Invalid says where
         '--> a route, and a part of /openapi.json (openapi.py)
 """
 from __future__ import annotations
@@ -37,7 +37,7 @@ class Call(Generic[B]):
 
 
 @dataclass(frozen=True, slots=True)
-class Operation:
+class HttpOperation:
     """`path_types`, `query`, `body` and `answer` are msgspec Structs, or None. `read` decodes the body instead of
     msgspec. `file_type` is the media type of a body that is a file, which the handler reads itself. `answer_types` are
     the possible media types of the answer."""
@@ -56,16 +56,16 @@ class Operation:
     status: int = 200
 
 
-def routes(operations: Iterable[Operation]) -> list[Route]:
+def routes(operations: Iterable[HttpOperation]) -> list[Route]:
     """A route for each path. A trailing slash is ignored unless it could be part of a value."""
-    by_path: dict[str, dict[str, Operation]] = {}
+    by_path: dict[str, dict[str, HttpOperation]] = {}
     for operation in operations:
         by_path.setdefault(operation.path, {})[operation.method] = operation
     return [Route(address, _endpoint(methods), methods=[*methods]) for path, methods in by_path.items()
             for address in ([path] if path.endswith(":path}") else [path, f"{path}/"])]
 
 
-def _endpoint(operations: dict[str, Operation]) -> Callable[[Request], Awaitable[Response]]:
+def _endpoint(operations: dict[str, HttpOperation]) -> Callable[[Request], Awaitable[Response]]:
     readers = {method: operation.read or msgspec.json.Decoder(operation.body).decode
                for method, operation in operations.items() if operation.body is not None}
 

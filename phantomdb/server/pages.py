@@ -18,7 +18,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from phantomdb.server.failures import NotFound
-from phantomdb.server.operations import JSON, Call, Operation
+from phantomdb.server.operations import JSON, Call, HttpOperation
 from phantomdb.server.service import Flow, left
 
 if TYPE_CHECKING:
@@ -117,5 +117,5 @@ async def get(call: Call[None]) -> Response:
     return await pages.answer(call.request, call.path.page)
 
 
-OPERATIONS = (Operation("GET", "/pages/{token}/{page}", get, "The next page of a result: what `next` says",
-                        path_types=PagePath, answer=dict),)
+OPERATIONS = (HttpOperation("GET", "/pages/{token}/{page}", get, "The next page of a result: what `next` says",
+                            path_types=PagePath, answer=dict),)

@@ -39,13 +39,13 @@ if TYPE_CHECKING:
 
 
 @runtime_checkable
-class Part(Protocol):
+class RouteProvider(Protocol):
     def routes(self, service: Service) -> Iterable[BaseRoute]: ...
 
 
 PREFLIGHT_S = 600                    # how long a browser caches a CORS preflight
 CLIENT_LEFT = 499                    # nginx's status for this
-PARTS: tuple[Part, ...] = (console, graphql)     # in the order in which their routes are tried
+PARTS: tuple[RouteProvider, ...] = (console, graphql)     # in the order in which their routes are tried
 OPERATIONS = (*health.OPERATIONS, *sql.OPERATIONS, *pages.OPERATIONS, *catalog.OPERATIONS, *documents.OPERATIONS,
               *files.OPERATIONS, *transactions.OPERATIONS, *metrics.OPERATIONS, *backup.OPERATIONS,
               *cluster.OPERATIONS)
@@ -70,7 +70,7 @@ def application(database: Database, options: ServerOptions | None = None,
         finally:
             await service.close()
 
-    parts = [*PARTS, *(part for name in installed() if isinstance(part := frontend(name), Part))]
+    parts = [*PARTS, *(part for name in installed() if isinstance(part := frontend(name), RouteProvider))]
     app = Starlette(
         routes=[*routes(with_description(OPERATIONS)), *(route for part in parts for route in part.routes(service))],
         middleware=[*_cross_origin(service.options), Middleware(Guard, service=service),

@@ -22,7 +22,7 @@ from phantomdb.server import keys, logs
 from phantomdb.server.callers import is_loopback
 from phantomdb.server.certificates import renewing, tls_context
 from phantomdb.server.cluster.home import Addresses, Home
-from phantomdb.server.connections import Connection
+from phantomdb.server.connections import TimedHttpProtocol
 from phantomdb.server.ending import GRACE_S, Deadline, Server
 from phantomdb.server.listening import listen, reserve, take_all_files
 from phantomdb.server.options import ServerOptions
@@ -113,7 +113,7 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
                 config = uvicorn.Config(
                     app, log_config=None, access_log=False, server_header=False, ws_max_size=options.body_bytes_max,
                     ws_per_message_deflate=False,            # it would take most of a connection's memory
-                    http=Connection, limit_concurrency=options.connections_max,
+                    http=TimedHttpProtocol, limit_concurrency=options.connections_max,
                     timeout_graceful_shutdown=options.shutdown_timeout_s)
                 config.load()
                 config.ssl = tls

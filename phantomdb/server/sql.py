@@ -15,7 +15,7 @@ from starlette.responses import Response
 from phantomdb.core.query.errors import InvalidTransactionState
 from phantomdb.core.query.transfer.export import write as transfer
 from phantomdb.server.json_values import converted, encode, lines
-from phantomdb.server.operations import JSON, Call, Operation
+from phantomdb.server.operations import JSON, Call, HttpOperation
 from phantomdb.server.pages import Pages
 from phantomdb.server.streams import BATCH_ROWS, FORMS, Pieces, streamed, wanted
 
@@ -119,5 +119,5 @@ async def _stream(call: Call[Statement], media_type: str) -> Response:
 
 
 OPERATIONS = (
-    Operation("POST", "/sql", post, "Run SQL; each statement is a transaction, unless the text begins one",
-              body=Statement, answer=Rows, answer_types=(JSON, *FORMS)),)
+    HttpOperation("POST", "/sql", post, "Run SQL; each statement is a transaction, unless the text begins one",
+                  body=Statement, answer=Rows, answer_types=(JSON, *FORMS)),)

@@ -21,7 +21,7 @@ from starlette.responses import Response
 from phantomdb.core.query.errors import TransactionAborted
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.server.failures import NotFound, Overloaded, RequestError
-from phantomdb.server.operations import Call, Operation, json_response
+from phantomdb.server.operations import Call, HttpOperation, json_response
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
@@ -203,9 +203,9 @@ async def _in_lease(call: Call[None], work: Callable[[Session], None]) -> None:
 
 
 OPERATIONS = (
-    Operation("POST", "/transactions", begin, "Begin a transaction for several requests", body=Begin, answer=Begun,
-              status=201),
-    Operation("POST", "/transactions/{token}/commit", commit, "Commit a transaction",
-              path_types=TransactionPath, answer=Ended),
-    Operation("POST", "/transactions/{token}/rollback", rollback, "Roll a transaction back",
-              path_types=TransactionPath, answer=Ended))
+    HttpOperation("POST", "/transactions", begin, "Begin a transaction for several requests", body=Begin, answer=Begun,
+                  status=201),
+    HttpOperation("POST", "/transactions/{token}/commit", commit, "Commit a transaction",
+                  path_types=TransactionPath, answer=Ended),
+    HttpOperation("POST", "/transactions/{token}/rollback", rollback, "Roll a transaction back",
+                  path_types=TransactionPath, answer=Ended))

@@ -7,7 +7,7 @@ from msgspec import Struct
 
 from phantomdb.testing.invariants import Violation
 from phantomdb.testing.linearizability import Call, is_linearizable
-from phantomdb.testing.machine import Operation
+from phantomdb.testing.machine import RegisterOperation
 
 if TYPE_CHECKING:
     from phantomdb.testing.simulation import Simulation
@@ -16,7 +16,7 @@ ATTEMPTS = 10
 
 
 class _Record(Struct):
-    operation: Operation
+    operation: RegisterOperation
     start: float
     end: float = 0.0                 # 0: no answer
     result: int = 0
@@ -45,8 +45,8 @@ class Clients:
             return
         random = self.world.random
         kind = random.choice(["read", "read", "write", "swap"])
-        operation = Operation(client, number, kind, random.randrange(self.keys), client * 1_000_000 + number,
-                              self._recent_value(random.randrange(4)))
+        operation = RegisterOperation(client, number, kind, random.randrange(self.keys), client * 1_000_000 + number,
+                                      self._recent_value(random.randrange(4)))
         self.records[client, number] = _Record(operation, self.world.now)
         self.waiting.add(client)
         self._ask(operation, ATTEMPTS, 0)
@@ -56,7 +56,7 @@ class Clients:
         recent = list(self.records.values())[-1 - back:]
         return recent[0].operation.value if recent else 0
 
-    def _ask(self, operation: Operation, attempts: int, leader: int) -> None:
+    def _ask(self, operation: RegisterOperation, attempts: int, leader: int) -> None:
         record = self.records[operation.client, operation.number]
         if record.end:
             return
@@ -95,12 +95,12 @@ class Clients:
         self.world.after(simulation.network.delay_s * random.random(), machine.ask, operation, answer)
         self.world.after(simulation.settings.election_min_s * random.uniform(0.2, 2.0), give_up)
 
-    def _rest(self, operation: Operation) -> None:
+    def _rest(self, operation: RegisterOperation) -> None:
         self.waiting.discard(operation.client)
         self.world.after(self.world.random.expovariate(1 / self.pause_s), self._next, operation.client,
                          operation.number + 1)
 
-    def took_effect(self, operation: Operation, result: int | None) -> None:
+    def took_effect(self, operation: RegisterOperation, result: int | None) -> None:
         if result is not None:
             self.effects.setdefault((operation.client, operation.number), (self.world.now, result))
 

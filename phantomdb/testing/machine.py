@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from phantomdb.testing.simulation import Simulation
 
 
-class Operation(msgspec.Struct, frozen=True, array_like=True):
+class RegisterOperation(msgspec.Struct, frozen=True, array_like=True):
     """A client's request. (client, number) stays the same in a retry."""
 
     client: int
@@ -39,7 +39,7 @@ class Store(msgspec.Struct, array_like=True):
     registers: dict[int, int] = {}
     sessions: dict[int, tuple[int, int]] = {}
 
-    def apply(self, operation: Operation) -> int | None:
+    def apply(self, operation: RegisterOperation) -> int | None:
         number, result = self.sessions.get(operation.client, (-1, 0))
         if operation.number > number:
             current = self.registers.get(operation.key, 0)
@@ -51,7 +51,7 @@ class Store(msgspec.Struct, array_like=True):
 
 
 encode = msgspec.msgpack.Encoder().encode
-decode_operation = msgspec.msgpack.Decoder(Operation).decode
+decode_operation = msgspec.msgpack.Decoder(RegisterOperation).decode
 decode_store = msgspec.msgpack.Decoder(Store).decode
 Answer = Callable[[int | None, int], None]                   # (result or None, the leader as far as known)
 
@@ -196,11 +196,11 @@ class Machine:
 
     # ---- clients ---------------------------------------------------------------------------------
 
-    def ask(self, operation: Operation, answer: Answer) -> None:
+    def ask(self, operation: RegisterOperation, answer: Answer) -> None:
         if self.is_up:
             self._run(self.life, self._ask, (operation, answer))
 
-    def _ask(self, operation: Operation, answer: Answer) -> None:
+    def _ask(self, operation: RegisterOperation, answer: Answer) -> None:
         raft = self.raft
         if operation.kind == "read":
             self.read_number += 1

@@ -19,7 +19,7 @@ from phantomdb.cluster.raft import Impossible, Settings
 from phantomdb.testing.clients import Clients
 from phantomdb.testing.faults import Faults
 from phantomdb.testing.invariants import Invariants, Violation
-from phantomdb.testing.machine import Machine, Operation
+from phantomdb.testing.machine import Machine, RegisterOperation
 from phantomdb.testing.memory_log import MemoryLog
 from phantomdb.testing.world import Network, World
 
@@ -110,7 +110,7 @@ class Simulation:
             not machine.is_up or {(replica, other), (other, replica)} & self.network.cut
             or self.doubts.random() < 0.002)]
 
-    def took_effect(self, operation: Operation, result: int | None) -> None:
+    def took_effect(self, operation: RegisterOperation, result: int | None) -> None:
         self.clients.took_effect(operation, result)
 
     # ---- members ---------------------------------------------------------------------------------

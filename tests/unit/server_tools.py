@@ -19,7 +19,7 @@ from starlette.routing import Mount
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.server import ServerOptions, application
-from phantomdb.server.connections import Connection
+from phantomdb.server.connections import TimedHttpProtocol
 from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.listening import listen
 from phantomdb.server.service import Service
@@ -57,7 +57,7 @@ def served(setup: str = ITEMS, below: str = "", **options: Any) -> Iterator[Clie
             db.sql(setup)
         app = application(db, ServerOptions(**options))
         server = uvicorn.Server(uvicorn.Config(
-            Starlette(routes=[Mount(below, app)]) if below else app, http=Connection, log_config=None,
+            Starlette(routes=[Mount(below, app)]) if below else app, http=TimedHttpProtocol, log_config=None,
             timeout_keep_alive=60))
         thread = threading.Thread(target=server.run, args=([at],))
         thread.start()

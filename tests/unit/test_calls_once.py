@@ -247,15 +247,15 @@ def test_an_error_after_some_effects_comes_again(db: RemoteDatabase, monkeypatch
 
 
 def test_a_long_result_is_read_again(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
-    call = client.Connection.call
+    call = client.ServerConnection.call
 
-    def cut(self: client.Connection, name: str, *arguments: Any) -> list[Any]:
+    def cut(self: client.ServerConnection, name: str, *arguments: Any) -> list[Any]:
         if name == "next":
             monkeypatch.undo()
             losing(db, monkeypatch, is_sent=True)
         return call(self, name, *arguments)
 
-    monkeypatch.setattr(client.Connection, "call", cut)
+    monkeypatch.setattr(client.ServerConnection, "call", cut)
     assert db.sql("SELECT i FROM generate_series(1, 25000) AS i").fetchall() == [(i + 1,) for i in range(25000)]
 
 

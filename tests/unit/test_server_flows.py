@@ -15,7 +15,7 @@ import pytest
 from server_tools import Client, served
 from waiting import until
 
-from phantomdb.server.connections import Connection
+from phantomdb.server.connections import TimedHttpProtocol
 
 ROWS = 30_000
 NUMBERS = f"""
@@ -223,8 +223,8 @@ def test_a_body_after_its_answer_is_no_head(client: Client) -> None:
 
 def test_clients_that_send_or_read_too_slowly_lose_their_connection(client: Client, monkeypatch: pytest.MonkeyPatch
                                                                     ) -> None:
-    monkeypatch.setattr(Connection, "head_timeout_s", 0.5)
-    monkeypatch.setattr(Connection, "read_timeout_s", 0.5)
+    monkeypatch.setattr(TimedHttpProtocol, "head_timeout_s", 0.5)
+    monkeypatch.setattr(TimedHttpProtocol, "read_timeout_s", 0.5)
     gone = (ConnectionResetError, BrokenPipeError)
     for text in (b"", b"GET /health HTTP/1.1\r\nX: "):
         with connected(client, text) as slow, contextlib.suppress(*gone):

@@ -10,7 +10,7 @@ from starlette.responses import Response
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.query.session_state import require
 from phantomdb.core.roles import Role
-from phantomdb.server.operations import Call, Operation, json_response
+from phantomdb.server.operations import Call, HttpOperation, json_response
 
 
 class Node(msgspec.Struct):
@@ -68,5 +68,6 @@ async def transfer(call: Call[TransferRequest]) -> Response:
 
 
 OPERATIONS = (
-    Operation("GET", "/cluster", status, "The nodes of the cluster, and how far each is behind", answer=Status),
-    Operation("POST", "/cluster/transfer", transfer, "Let another node lead", body=TransferRequest, answer=NewLeader))
+    HttpOperation("GET", "/cluster", status, "The nodes of the cluster, and how far each is behind", answer=Status),
+    HttpOperation("POST", "/cluster/transfer", transfer, "Let another node lead", body=TransferRequest,
+                  answer=NewLeader))
