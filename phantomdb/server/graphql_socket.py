@@ -148,7 +148,7 @@ class GraphqlSocket:
         callers = self._service.callers
         try:
             callers.require(self._caller)
-            begun = await self._requests.begin(partial(self._service.run_for, self._caller, left=_never), request)
+            begun = await self._requests.begin(partial(self._service.run_for, self._caller), request)
             async with aclosing(self._requests.results(begun, callers, self._caller)) as results:
                 async for result in results:
                     if was_refused(result):
@@ -177,7 +177,3 @@ class GraphqlSocket:
 
 def _nothing() -> None:
     pass
-
-
-async def _never() -> None:
-    await asyncio.Event().wait()

@@ -16,7 +16,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from phantomdb.server.failures import Invalid, NotAllowed, NotFound, RequestError, WrongMediaType
+from phantomdb.server.failures import Invalid, NotFound, RequestError, WrongMediaType
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service
@@ -71,9 +71,7 @@ def _endpoint(operations: dict[str, HttpOperation]) -> Callable[[Request], Await
 
     async def handle(request: Request) -> Response:
         method = "GET" if request.method == "HEAD" else request.method
-        operation = operations.get(method)
-        if operation is None:
-            raise NotAllowed(f"this address takes {', '.join(operations)}")
+        operation = operations[method]                       # Starlette has refused all other methods
         path = _converted(request.path_params, operation.path_types, NotFound)
         query = _converted(dict(request.query_params), operation.query, Invalid)
         body = await read(request, readers[method]) if method in readers else None

@@ -50,6 +50,11 @@ LOOK_S = 1.0                             # between checks whether the event loop
 MAX_STALENESS_S: ContextVar[float | None] = ContextVar("max_staleness_s", default=None)
 
 
+async def _never() -> None:
+    """The `left` of a client whose leaving is noticed elsewhere."""
+    await asyncio.Event().wait()
+
+
 class Service:
     """The state of one application: `request.app.state.service`. Everything but `work` runs in the event loop."""
 
@@ -58,7 +63,7 @@ class Service:
         self.callers = Callers(KeyRing(Path(options.keys_folder or database.path, FILE_NAME)), options.allow_origin)
         self.leases = Leases(options, self.callers, self._roll_back)
         self.pool = ThreadPoolExecutor(options.threads + options.results_max, "phantomdb-request")
-        self._free = asyncio.Semaphore(options.threads)      # turns; a thread that waits for its client holds none
+        self._turns = asyncio.Semaphore(options.threads)     # a thread that waits for its client holds none
         self.running = self.waiting = 0
         self.flows: set[Flow[Any]] = set()
         self.cursors: dict[str, Any] = {}                    # results read page by page, by token (pages.py)
@@ -85,14 +90,14 @@ class Service:
         caller = self.caller(request)
         return await self.run_for(caller, work, partial(left, request), self.leases.named(request, caller), limit_s)
 
-    async def run_for(self, caller: Caller, work: Work[T], left: Left, lease: Lease | None = None,
+    async def run_for(self, caller: Caller, work: Work[T], left: Left = _never, lease: Lease | None = None,
                       limit_s: float | None = None) -> T:
         """run() for a given caller, in the transaction of `lease` if there is one."""
         limit_s = self.options.request_timeout_s if limit_s is None else limit_s
         cancellation = Cancellation(limit_s)
         request_session = RequestSession(self, caller, lease, cancellation)
         try:
-            await self.enter()
+            await self.take_turn()
         except BaseException:
             request_session.leave()
             raise
@@ -101,45 +106,45 @@ class Service:
 
         def ended(_: object) -> None:
             forget()
-            self.free()
+            self.end_turn()
             request_session.leave()
 
         future.add_done_callback(ended)
-        return await self.patiently(future, cancellation, left, limit_s)
+        return await self.result_of(future, cancellation, left, limit_s)
 
     async def run_here(self, work: Callable[[], T]) -> T:
         """Run work() in a thread without a session, so that a follower can run it too. Raises Overloaded and the errors
         of `work`."""
-        await self.enter()
+        await self.take_turn()
         try:
             return await asyncio.to_thread(work)
         finally:
-            self.free()
+            self.end_turn()
 
-    # ---------------------------------------------------------------- threads that may work
+    # ---------------------------------------------------------------- turns: threads that may work
 
-    async def enter(self) -> None:
-        """Wait for a turn, which free() ends. Raises Overloaded."""
-        if self._free.locked():
+    async def take_turn(self) -> None:
+        """Wait for a turn, which end_turn() ends. Raises Overloaded."""
+        if self._turns.locked():
             if self.waiting >= self.options.queue:
                 raise Overloaded
             self.waiting += 1
             try:
                 async with asyncio.timeout(self.options.request_timeout_s):
-                    await self._free.acquire()
+                    await self._turns.acquire()
             except TimeoutError:
                 raise Overloaded from None
             finally:
                 self.waiting -= 1
         else:
-            await self._free.acquire()
+            await self._turns.acquire()
         self.running += 1
 
-    def free(self) -> None:
+    def end_turn(self) -> None:
         self.running -= 1
-        self._free.release()
+        self._turns.release()
 
-    async def patiently(self, future: asyncio.Future[T], cancellation: Cancellation, left: Left,
+    async def result_of(self, future: asyncio.Future[T], cancellation: Cancellation, left: Left,
                         limit_s: float | None = None) -> T:
         """Wait for a thread's result. Its statement is cancelled when the time is over or the client leaves."""
         leaving: asyncio.Task[None] | None = None
@@ -173,7 +178,6 @@ class Service:
         closed. Raises Overloaded."""
         if len(self.flows) >= self.options.results_max:
             if not self.cursors:
-                self.free()
                 raise Overloaded("too many results are being read as streams")
             next(iter(self.cursors.values())).close()
         self.flows.add(flow)
@@ -255,14 +259,19 @@ class Flow(Generic[T]):
         self._unheard: BaseException | None = None           # an error that came while no one was waiting
         self._forget = service.callers.watch(caller, self.close)
 
-    async def next(self, left: Left) -> T:
+    async def next(self, left: Left = _never) -> T:
         """The next item; afterwards `is_ended` says whether it was the last. Raises the errors of `work` and of
         Service.run."""
         try:
-            await self._service.enter()
+            await self._service.take_turn()
+        except BaseException:
+            self.close()
+            raise
+        try:
             if not self._is_begun:
                 self._service.admit(self)
         except BaseException:
+            self._service.end_turn()
             self.close()
             raise
         future: asyncio.Future[T] = self._loop.create_future()
@@ -272,7 +281,7 @@ class Flow(Generic[T]):
         else:
             self._is_begun = True
             self._service.pool.submit(self._run)
-        return await self._service.patiently(future, self._cancellation, left)
+        return await self._service.result_of(future, self._cancellation, left)
 
     def check(self) -> None:
         """Raise the error that ended the flow between two items, if any."""
@@ -318,7 +327,7 @@ class Flow(Generic[T]):
         if future is None:
             self._unheard = error
             return
-        self._service.free()
+        self._service.end_turn()
         if error is None:
             future.set_result(item)
         else:

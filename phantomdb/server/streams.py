@@ -7,7 +7,6 @@ cuts the connection, so that half a result is never taken for the whole.
 """
 from __future__ import annotations
 
-import asyncio
 import io
 import logging
 from collections.abc import AsyncIterator, Callable, Collection
@@ -87,7 +86,7 @@ async def streamed(call: Call[Any], media_type: str, write: Callable[[Session, P
         try:
             yield first
             while not flow.is_ended:
-                yield await flow.next(_never)                # Starlette ends this when the client leaves
+                yield await flow.next()                      # Starlette ends this when the client leaves
             flow.check()
         except PhantomError as error:
             log.warning("a stream was cut", extra={"facts": {"code": code_of(error)}})
@@ -96,7 +95,3 @@ async def streamed(call: Call[Any], media_type: str, write: Callable[[Session, P
             flow.close()
 
     return StreamingResponse(pieces(), media_type=media_type)
-
-
-async def _never() -> None:
-    await asyncio.Event().wait()

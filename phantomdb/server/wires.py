@@ -102,8 +102,9 @@ class _Client:
             while (connection is None or connection.is_open) and (data := await reader.read(READ_BYTES)):
                 if self._caller is not None:
                     self._service.callers.require(self._caller)
-                # Nothing runs in this request's session; only its limits are used.
-                self._writer.write(await self._service.run_for(self._caller or LOCAL, work, _stays))
+                # Nothing runs in this request's session; only its limits are used. That the client is gone shows only
+                # at the next read, so until then the time limit applies.
+                self._writer.write(await self._service.run_for(self._caller or LOCAL, work))
                 await self._writer.drain()
         finally:
             for session in self._sessions:
@@ -122,8 +123,3 @@ class _Client:
         session.within = self._within
         self._sessions.append(session)
         return session
-
-
-async def _stays() -> None:
-    """That a client is gone is only seen when the next is read; until then the time limit holds."""
-    await asyncio.Event().wait()
