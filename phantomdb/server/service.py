@@ -268,6 +268,8 @@ class Flow(Generic[T]):
             self.close()
             raise
         try:
+            if self.is_ended:                                # while it waited, so no thread would end this turn
+                raise self._unheard or StatementCancelled()
             if not self._is_begun:
                 self._service.admit(self)
         except BaseException:

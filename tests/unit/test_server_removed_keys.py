@@ -98,6 +98,30 @@ def test_streams_and_pages(client: Client, folder: Path) -> None:
     assert not client.service.flows
 
 
+@pytest.mark.parametrize("page", [1, 2])
+def test_a_page_that_waits_for_its_turn(folder: Path, page: int) -> None:
+    """Its result ends meanwhile. The turn that it then gets is given back, or the server would lose a thread."""
+    leaver, stayer = headers(folder, "leaver"), headers(folder, "stayer")
+    body = {"sql": "SELECT n FROM generate_series(1, 100) AS s(n)", "limit": 5}
+    with served(keys_folder=str(folder), threads=1) as client, ThreadPoolExecutor(1) as pool:
+        service = client.service
+        address = client.post("/sql", json=body, headers=leaver).json()["next"]
+        with service.database.transaction() as holder, ThreadPoolExecutor(1) as other_pool:
+            holder.sql("SELECT pg_advisory_xact_lock(1)")
+            blocked = other_pool.submit(client.sql, "SELECT pg_advisory_xact_lock(1)", headers=stayer)
+            until(lambda: service.running)
+            answer = (pool.submit(client.post, "/sql", json=body, headers=leaver) if page == 1 else
+                      pool.submit(client.get, address, headers=leaver))
+            until(lambda: service.waiting)
+            keys.remove(folder, "leaver")
+            until(lambda: len(service.flows) == 1)           # only the blocked statement is left
+            time.sleep(0.2)                                  # for its thread to end
+            holder.rollback()
+            blocked.result()
+        assert answer.result().json()["error"]["code"] == "statement_cancelled"
+        assert service.running == 0 and client.rows("SELECT 1", headers=stayer) == [[1]]
+
+
 def test_transactions(client: Client, folder: Path) -> None:
     """Their locks are free, and no new key of the same name gets into them."""
     key = headers(folder, "leaver")
