@@ -13,7 +13,7 @@ def type_to_wire(type_: Type) -> list[Any]:
     element = None if type_.element is None else type_to_wire(type_.element)
     parts = [int(type_.kind), type_.bits, type_.precision, type_.scale, type_.length, type_.is_padded, element,
              type_.form]
-    while len(parts) > 1 and not parts[-1]:
+    while len(parts) > 1 and parts[-1] == _DEFAULTS[len(parts) - 1]:   # a scale or precision of 0 is not a default
         parts.pop()
     return parts
 

@@ -80,7 +80,8 @@ def test_stored_and_sent() -> None:
     """As docs/formats-catalog.md has it; written by the first version with such types."""
     column = Column(2, "b", Type(Kind.TEXT, length=3, form="bit"))
     assert decode(bytes.fromhex(STORED), Column) == column and encode(column).hex() == STORED
-    for type_ in (BIT, TIMETZ, Type(Kind.TEXT), column.type):
+    for type_ in (BIT, TIMETZ, Type(Kind.TEXT), column.type, Type(Kind.DECIMAL, precision=10, scale=0),
+                  Type(Kind.TIMESTAMP, precision=0)):
         assert type_of_wire(type_to_wire(type_)) == type_
 
 
