@@ -215,3 +215,13 @@ def test_live_is_true(tmp_path: Path, browser: Browser, name: str) -> None:
             process.send_signal(signal.SIGCONT)
             browser.wait("the new row", lambda: "sold out" in browser.text())
         browser.wait("live", lambda: browser.run("return document.querySelector('.live').textContent") == "Live")
+
+
+def test_copy_speaks_of_more_rows_only_if_there_are_some(browser: Browser) -> None:
+    for count, notice in ((3, "3 rows are copied, for a spreadsheet."), (5000, "The first 1,000 rows are copied")):
+        ready(browser)
+        browser.run("navigator.clipboard.writeText = () => {}")
+        browser.query(f"SELECT n FROM generate_series(1, {count}) AS s(n)")
+        browser.wait("rows", browser.cells)
+        click(browser, "Copy")
+        assert browser.run("return document.getElementById('notice').textContent").startswith(notice)

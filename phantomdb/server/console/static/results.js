@@ -41,8 +41,9 @@ export function showAnswer(answer, view, choose) {
         element("div", {class: "bar"}, tabs.list, facts,
             columns.length > 0 && !plan && button("Copy", () => {
                 navigator.clipboard?.writeText(tabbed(columns, rows))
-                announce(`${more ? "The first " : ""}${whole.format(rows.length)} rows are copied, for a spreadsheet.${
-                    more ? " Scroll down for more of them first, or export the table." : ""}`)
+                const start = answer.more ? "The first " : ""
+                announce(`${start}${whole.format(rows.length)} rows are copied, for a spreadsheet.${
+                    answer.more ? " Scroll down for more of them first, or export the table." : ""}`)
             }, {class: "quiet", title: "Copy the table"}),
             (columns.length > 0 || source !== undefined) && saveButton(() => ({name: "answer", ...answer.file
                 || {columns, rows, more: answer.more && more, document: columns.length ? undefined : source}}))),
