@@ -12,7 +12,8 @@ import logging
 import os
 import sys
 import threading
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from types import FrameType
 
 import uvicorn
@@ -66,6 +67,18 @@ class Server(uvicorn.Server):
         raises inside a weak reference's callback, and imports run such callbacks."""
         self.should_exit = self.should_exit or self._deadline.has_begun
         await super().main_loop()
+
+
+@contextmanager
+def unwrapping_exit() -> Iterator[None]:
+    """A signal's handler raises SystemExit anywhere, and the interrupted code may wrap it in another error, as Python
+    3.11 does while it creates a class. The process then still exits normally."""
+    try:
+        yield
+    except Exception as error:
+        if isinstance(error.__cause__, SystemExit):
+            raise error.__cause__ from None
+        raise
 
 
 def leave_if_told() -> None:

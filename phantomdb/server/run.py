@@ -23,7 +23,7 @@ from phantomdb.server.callers import is_loopback
 from phantomdb.server.certificates import renewing, tls_context
 from phantomdb.server.cluster.home import Addresses, Home
 from phantomdb.server.connections import TimedHttpProtocol
-from phantomdb.server.ending import GRACE_S, Deadline, Server
+from phantomdb.server.ending import GRACE_S, Deadline, Server, unwrapping_exit
 from phantomdb.server.listening import listen, reserve, take_all_files
 from phantomdb.server.options import ServerOptions
 from phantomdb.server.parts import application
@@ -61,7 +61,7 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
     if signal.getsignal(signal.SIGHUP) is signal.SIG_DFL:    # a closed terminal ends it, unless under nohup
         signal.signal(signal.SIGHUP, lambda *_: os.kill(os.getpid(), signal.SIGTERM))
     take_all_files()
-    with ExitStack() as stack:
+    with unwrapping_exit(), ExitStack() as stack:
         stack.callback(deadline.cancel)                      # runs last
         if tls is not None and certificate is not None:
             stack.enter_context(renewing(tls, certificate, certificate_key))

@@ -93,6 +93,20 @@ run.application = application"""
         assert process.wait(20) == 0, "it does not wait for its deadline"
 
 
+def test_a_signal_that_python_wraps_is_no_failure(tmp_path: Path) -> None:
+    """It comes while the server starts, as an import creates a class."""
+    wrapped = """
+import signal
+from phantomdb.server import run
+class Named:
+    def __set_name__(self, *_):
+        signal.raise_signal(signal.SIGTERM)
+        for _ in range(1000): pass
+run.application = lambda *_: type("Imported", (), {"attribute": Named()})"""
+    with serving(tmp_path, before=wrapped) as (process, _):
+        assert process.wait(20) == 0
+
+
 def test_every_option_is_one_of_the_command_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     chosen, words = {}, []
     for kind in (ServerOptions, Options):
