@@ -18,7 +18,7 @@ from phantomdb.core._ext.rows.arrow_reader import ArrowReader
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.errors import NumericTooWide, StatementCancelled, StatementTimeout
 from phantomdb.core.query.vector import table_reading
-from phantomdb.core.query.vector.sessions import Stream
+from phantomdb.core.query.vector.connections import Stream
 from phantomdb.core.query.vector.sources import TransactionSource
 from phantomdb.frontends.sql.frontend import SqlSession
 

@@ -34,7 +34,7 @@ from plans import (
 from phantomdb.core._ext.values.document import encode
 from phantomdb.core.errors import DatabaseClosed
 from phantomdb.core.query import context
-from phantomdb.core.query.vector import sessions
+from phantomdb.core.query.vector import connections
 from phantomdb.core.query import plan as p
 from phantomdb.core.query.errors import (
     DivisionByZero,
@@ -47,7 +47,7 @@ from phantomdb.core.query.errors import (
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.vector.executor import VectorExecutor
 from phantomdb.core.query.vector.results import VectorResult
-from phantomdb.core.query.vector.sessions import Stream, _slot_class
+from phantomdb.core.query.vector.connections import Stream, _slot_class
 from phantomdb.core.values import (
     ANY,
     BIGINT,
@@ -178,22 +178,22 @@ def test_nothing_of_a_statement_is_left_for_the_next(executor: VectorExecutor, s
         assert len(run(executor, scan, source).fetchall()) == rows
         other = source.add(TEXT, rows=[("y",)])
         assert run(executor, other, source).fetchall() == [("y",)]
-    [session] = executor._idle
-    assert len(session.slots) == 1 and session.slots[0]._data is None
+    [connection] = executor._idle
+    assert len(connection.slots) == 1 and connection.slots[0]._data is None
 
 
 # -------------------------------------------------------------------- texts that come again
 
 def test_a_text_that_comes_again_is_prepared_and_reads_other_rows(executor: VectorExecutor, source: MemorySource,
                                                                   monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sessions, "PREPARED_TEXTS", 2)
+    monkeypatch.setattr(connections, "PREPARED_TEXTS", 2)
     scan = source.add(BIGINT, rows=[(1,)])
     asked = query(p.Aggregate(scan, (), items(aggregate_call("sum", outputs(scan)[0]), aggregate_call("count"))))
     for total in (10, 20, 30, 40):
         source.tables[scan.table] = ((BIGINT,), [(total,)] * 2)
         assert executor.run(asked, (), source).fetchall() == [(2 * total, 2)]
-    [session] = executor._idle
-    assert len(executor._printed) == 1 and [name is not None for name in session._prepared.values()] == [True]
+    [connection] = executor._idle
+    assert len(executor._printed) == 1 and [name is not None for name in connection._prepared.values()] == [True]
     source.tables[scan.table] = ((BIGINT,), [(1,)] * 100_000)             # so many more that it is planned anew
     assert executor.run(asked, (), source).fetchall() == [(100_000, 100_000)]
     source.tables[scan.table] = ((BIGINT,), [(0,)] * 2)
@@ -205,7 +205,7 @@ def test_a_text_that_comes_again_is_prepared_and_reads_other_rows(executor: Vect
         other = query(project(scan, call("+", outputs(scan)[0], p.Literal(BIGINT, number))))
         for _ in range(3):
             assert executor.run(other, (), source).fetchall() == [(number,)] * 2
-    assert len(session._prepared) == 2
+    assert len(connection._prepared) == 2
     assert executor.run(asked, (), source).fetchall() == [(0, 2)]
 
 
@@ -219,10 +219,10 @@ def test_what_hangs_on_the_moment_is_not_kept(executor: VectorExecutor) -> None:
 
 
 def test_without_the_private_names_of_duckdb(source: MemorySource, monkeypatch: pytest.MonkeyPatch) -> None:
-    def submit(session: sessions.Session, sql: str, parameters: Any) -> Any:
-        return session.cursor.sql(sql, params=parameters).to_arrow_reader(sessions.BATCH_ROWS)
-    monkeypatch.setattr(sessions, "_slot_class", lambda: sessions._Slot)
-    monkeypatch.setattr(sessions.Session, "_submit", submit)
+    def submit(connection: connections.DuckConnection, sql: str, parameters: Any) -> Any:
+        return connection.cursor.sql(sql, params=parameters).to_arrow_reader(connections.BATCH_ROWS)
+    monkeypatch.setattr(connections, "_slot_class", lambda: connections._Slot)
+    monkeypatch.setattr(connections.DuckConnection, "_submit", submit)
     executor = plans.executor()
     try:
         for source.as_stream in (False, True):
@@ -236,7 +236,7 @@ def test_without_the_private_names_of_duckdb(source: MemorySource, monkeypatch: 
         executor.close()
 
 
-# -------------------------------------------------------------------- sessions
+# -------------------------------------------------------------------- connections
 
 def test_streamed_results_are_independent(executor: VectorExecutor) -> None:
     results = [run(executor, series(500_000), is_streamed=True) for _ in range(3)]
@@ -368,13 +368,13 @@ def test_it_spills(tmp_path: Path) -> None:
 def test_the_text_reaches_nothing_outside(executor: VectorExecutor, tmp_path: Path) -> None:
     (tmp_path / "t.csv").write_text("a\n1\n")
     somewhere = pa.table({"a": [1]})
-    session = executor._take_session()
+    connection = executor._take_connection()
     for text in (f"SELECT * FROM '{tmp_path}/t.csv'", f"SELECT * FROM read_csv('{tmp_path}/t.csv')",
                  "SELECT * FROM somewhere", f"COPY (SELECT 1) TO '{tmp_path}/out.csv'", f"ATTACH '{tmp_path}/x.db'",
                  "INSTALL httpfs", "LOAD httpfs", "SET enable_external_access = true", "SET threads = 1",
                  "SET memory_limit = '1TB'", "SET python_enable_replacements = true"):
         with pytest.raises(Exception, match=r"(?i)disabled|locked|does not exist|not allowed|permission"):
-            session.cursor.execute(text).fetchall()
+            connection.cursor.execute(text).fetchall()
     assert somewhere.num_rows == 1 and sorted(tmp_path.iterdir()) == [tmp_path / "t.csv"]
 
 

@@ -56,7 +56,7 @@ def rows_of(scan: plan.Scan, tests: Sequence[Test], values: Sequence[RowExpressi
     """A function that returns the rows that pass all tests, in the transaction of the run. TooManyRows: the columns are
     not in memory."""
     def read() -> list[tuple[Any, ...]]:
-        from phantomdb.core.query.vector.sessions import Stream
+        from phantomdb.core.query.vector.connections import Stream
         from phantomdb.core.query.vector.table_reading import read_scan
         from phantomdb.core.query.vector.values import to_python
         constants = [value(()) for value in values]

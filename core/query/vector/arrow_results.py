@@ -1,7 +1,7 @@
-"""Results whose rows are Arrow batches, and what users get of them: rows of Python's values, or Arrow as it is shown.
+"""Results that consist of Arrow batches. Users get them as rows of Python values, or as Arrow with JSON as text.
 
-    ArrowRows       what the batches of a statement mean
-    ReceivedRows    those that another process has sent, as streams of Arrow's IPC format
+    ArrowRows       converts the batches of a statement
+    ReceivedRows    batches that another process has sent, as streams in Arrow's IPC format
 """
 from __future__ import annotations
 
@@ -20,35 +20,35 @@ _OPEN_SCALES = b"open scales"            # in the schema that is sent
 
 
 class ArrowRows:
-    """`open_scales`: columns with numerics of more digits after the point than they need, as Lowered has them."""
+    """`open_scales`: the numeric columns whose scale may be larger than their values need; see Lowered."""
 
     def __init__(self, names: Sequence[str], types: Sequence[Type]) -> None:
         self.names, self.types = tuple(names), tuple(types)
         self.open_scales: frozenset[int] = frozenset()
         self._schema: pa.Schema | None = None
 
-    def _shown(self, batch: pa.RecordBatch) -> pa.RecordBatch:
+    def _for_users(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         import pyarrow as pa
-        return pa.RecordBatch.from_arrays([values.shown(column, type_) for column, type_ in
+        return pa.RecordBatch.from_arrays([values.for_users(column, type_) for column, type_ in
                                            zip(batch.columns, self.types, strict=bool(self.types))],
-                                          schema=self._shown_schema())
+                                          schema=self._user_schema())
 
-    def _shown_schema(self) -> pa.Schema:
+    def _user_schema(self) -> pa.Schema:
         import pyarrow as pa
         assert self._schema is not None
-        return pa.schema([field if values.is_open(type_) else field.with_type(values.shown_type(type_))
+        return pa.schema([field if values.is_open(type_) else field.with_type(values.user_type(type_))
                           for field, type_ in zip(self._schema, self.types, strict=True)])
 
     def _rows_of(self, batch: pa.RecordBatch) -> list[Row]:
         if not self.types:
             return [()] * batch.num_rows
-        columns = [values.with_few_digits(column) if place in self.open_scales else column
-                   for place, column in enumerate(batch.columns)]
+        columns = [values.with_few_digits(column) if position in self.open_scales else column
+                   for position, column in enumerate(batch.columns)]
         return list(zip(*[values.to_python(column, type_)
                           for column, type_ in zip(columns, self.types, strict=True)], strict=True))
 
     def _streams(self, batches: Iterable[pa.RecordBatch], size: int) -> Iterator[bytes]:
-        """For ReceivedRows: each has about so many bytes, and stands for itself."""
+        """For ReceivedRows: self-contained streams of about `size` bytes each."""
         import pyarrow as pa
         assert self._schema is not None
         schema = self._schema.with_metadata({_OPEN_SCALES: ",".join(map(str, self.open_scales))})
@@ -61,7 +61,7 @@ class ArrowRows:
                 yield sink.getvalue().to_pybytes()
 
     def _parts(self, batches: Iterable[pa.RecordBatch], size: int, start: int) -> Iterator[list[Row]]:
-        """The rows from `start` on, at most so many at a time: fewer objects are there at once."""
+        """The rows from `start` on, at most `size` at a time, so that fewer objects exist at once."""
         for batch in batches:
             for at in range(start, batch.num_rows, size):
                 yield self._rows_of(batch.slice(at, size))
@@ -98,4 +98,4 @@ class ReceivedRows(ArrowRows):
 
     def arrow(self) -> pa.Table:
         import pyarrow as pa
-        return pa.Table.from_batches(map(self._shown, self._batches), self._shown_schema())
+        return pa.Table.from_batches(map(self._for_users, self._batches), self._user_schema())

@@ -1,7 +1,7 @@
-"""Our values in Arrow columns, to and from Python: what DuckDB hands to our functions and what it gets back.
+"""Converts between Arrow columns and our Python values, for the functions of ours that DuckDB calls.
 
-A uuid stands as text, a document as _ext/values/document encodes it, a span as months, days and nanoseconds, a moment
-as microseconds of UTC. Imports pyarrow when first used.
+In Arrow a uuid is text, a document is encoded by _ext/values/document, an interval is months, days and nanoseconds, and
+a timestamp is microseconds of UTC. pyarrow is imported on first use.
 """
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def arrow_type(type_: Type) -> Any:
             assert type_.element is not None
             return pa.list_(arrow_type(type_.element))
         case Kind.ROW:
-            return pa.struct([(f"f{place}", arrow_type(part)) for place, part in enumerate(type_.parts)])
+            return pa.struct([(f"f{position}", arrow_type(part)) for position, part in enumerate(type_.parts)])
         case Kind.BOOL:
             return pa.bool_()
         case Kind.BYTES | Kind.JSON | Kind.ANY | Kind.OBJECT_ID:
@@ -83,18 +83,18 @@ def _from_interval(value: Interval) -> tuple[int, int, int]:
 
 
 def item_decoder(type_: Type, numerics_are_texts: bool) -> Convert | None:
-    """None: pyarrow's own value is ours."""
+    """None: pyarrow's value needs no conversion."""
     if type_.kind is Kind.ARRAY:
         assert type_.element is not None
         inner = item_decoder(type_.element, numerics_are_texts)
         return None if inner is None else lambda items: [None if item is None else inner(item) for item in items]
     if type_.kind is Kind.DECIMAL and type_.precision is None and numerics_are_texts:
-        return read_plain                                    # zeros are there for others' sake: DuckDB has one scale
+        return read_plain                                    # drops the trailing zeros of DuckDB's fixed scale
     return _DECODERS.get(type_.kind)
 
 
 def read_document(data: bytes) -> Any:
-    """None is JSON's null there, at the top of a document."""
+    """A top-level None becomes JSON's null."""
     value = document.decode(data)
     return JSON_NULL if value is None else value
 
@@ -119,7 +119,7 @@ _ENCODERS: dict[Kind, Convert] = {Kind.UUID: str, Kind.JSON: write_document, Kin
 
 
 def decoder(type_: Type, *, numerics_are_texts: bool = False) -> Callable[[Any], list[Any]]:
-    """A function from a column to its values. `numerics_are_texts`: those without a declared precision."""
+    """A function from a column to its values. `numerics_are_texts`: numerics without a precision arrive as text."""
     convert = item_decoder(type_, numerics_are_texts)
 
     def decode(column: Any) -> list[Any]:
@@ -141,8 +141,8 @@ def encoder(type_: Type) -> Convert | None:
 
 
 def _rescaled(type_: Type) -> Convert:
-    """A column has one scale. pyarrow makes 0 of a decimal with many more digits than the type has, and inside of lists
-    takes only its scale."""
+    """Rounds to the column's scale. pyarrow turns a decimal with many more digits than its type into 0, and inside
+    lists accepts only the exact scale."""
     if type_.precision is None:
         return exact_decimal(FREE_SCALE)
     scale = arrow_type(type_).scale
@@ -155,14 +155,14 @@ def _rescaled(type_: Type) -> Convert:
 
 
 def exact_decimal(scale: int) -> Convert:
-    """To so many digits after the point, of 38. NumericTooWide: the value has more."""
+    """Rescales to `scale` digits after the point, of 38 in all. NumericTooWide: the value needs more."""
     whole = DECIMAL_DIGITS_MAX - scale
     limit = Decimal(10) ** whole
 
     def exact(value: Decimal) -> Decimal:
-        made = round_half_away(value, scale)
-        if made != value or abs(made) >= limit:
+        rounded = round_half_away(value, scale)
+        if rounded != value or abs(rounded) >= limit:
             raise NumericTooWide(f"a numeric has more than the {scale} digits after the point, or than the {whole} "
                                  "before it, that this query has room for")
-        return made
+        return rounded
     return exact

@@ -1,12 +1,12 @@
 """Our types and casts in DuckDB's SQL.
 
-`native_cast` is DuckDB's own CAST where that gives the same values and errors as values/casts.py, else None: then the
-vector executor calls the Python cast (functions.py). A numeric without a declared precision is some DECIMAL there,
-whichever its expression has; where one must be named it is DECIMAL(38,16). A uuid is its text, in the form that is
-ordered as its bytes are; a JSON value, or a field of a flexible table, is a document (_ext/values/document).
+`native_cast` returns DuckDB's own CAST where that gives the same values and errors as values/casts.py. Otherwise it
+returns None, and the vector executor calls the Python cast (functions.py). A numeric without a declared precision is
+whichever DECIMAL its expression has in DuckDB, and DECIMAL(38,16) where a type must be named. A uuid is its text, which
+sorts like its bytes. A JSON value, or a field of a flexible table, is a document (_ext/values/document).
 
-The text may have marks of functions/forms.py: of the session's time zone, and of the Python cast for the values that
-DuckDB does not convert as we do.
+The text may contain marks of functions/forms.py: for the session's time zone, and for the Python cast, which handles
+the values that DuckDB converts differently.
 """
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _NAMES = {Kind.NULL: "VARCHAR", Kind.BOOL: "BOOLEAN", Kind.TEXT: "VARCHAR", Kind
 
 
 def duckdb_type(type_: Type) -> str:
-    """FeatureNotSupported: DuckDB has no such type; the row executor has."""
+    """FeatureNotSupported: DuckDB has no such type, though the row executor has."""
     match type_.kind:
         case Kind.INT:
             return {16: "SMALLINT", 32: "INTEGER", 64: "BIGINT"}[type_.bits]
@@ -50,7 +50,7 @@ _NATIVE = {(Kind.BOOL, Kind.INT), (Kind.INT, Kind.BOOL), (Kind.INT, Kind.INT), (
            (Kind.FLOAT, Kind.INT), (Kind.DECIMAL, Kind.INT), (Kind.DATE, Kind.TIMESTAMP), (Kind.TIMESTAMP, Kind.DATE),
            (Kind.TIMESTAMP, Kind.TIME)}
 _TEXT_ALIKE = (Kind.BOOL, Kind.INT, Kind.UUID, Kind.DATE, Kind.TIME, Kind.TIMESTAMP)
-# Texts that DuckDB reads as we do, unless it gives NULL; with the year 0 and what else there is, Python is asked.
+# Texts that DuckDB parses as we do, unless it returns NULL. All others, such as the year 0, go to Python.
 _DATE = r"(?:[1-9]\d{3}|0[1-9]\d\d|00[1-9]\d|000[1-9])-\d\d-\d\d"
 _PLAIN_TEXTS = {Kind.DATE: _DATE, Kind.TIMESTAMP: _DATE + r"[ T][01]\d:[0-5]\d:[0-5]\d(?:\.\d{1,6})?"}
 
@@ -66,7 +66,7 @@ def native_cast(sql: str, source: Type, target: Type, is_explicit: bool) -> str 
     if source.kind is Kind.JSON and target.kind is Kind.ANY:
         return sql
     if target.precision is not None and target.kind is not Kind.DECIMAL:
-        return None                                          # seconds of some digits
+        return None                                          # fractional seconds must be rounded
     if source.kind in (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ) and source.kind is target.kind:
         return sql
     if source.kind is Kind.TEXT and target.kind is Kind.TEXT:
@@ -94,7 +94,7 @@ def native_cast(sql: str, source: Type, target: Type, is_explicit: bool) -> str 
 
 
 def _zone_cast(sql: str, source: Type, target: Type) -> str | None:
-    """To and from the timestamp with time zone, by the session's clock."""
+    """Casts to and from timestamp with time zone, in the session's zone."""
     match source.kind, target.kind:
         case Kind.TIMESTAMPTZ, Kind.TIMESTAMP:
             return local(sql)
@@ -135,7 +135,7 @@ def _read(sql: str, target: Type) -> str:
 
 def _decimal_cast(sql: str, source: Type, target: Type) -> str | None:
     if target.precision is None:
-        # a decimal stays what it is; a whole number gets what has room for it
+        # a decimal is unchanged; an integer gets a DECIMAL that is wide enough
         return sql if source.kind is Kind.DECIMAL else f"CAST({sql} AS {duckdb_type(target)})"
     if target.precision > DECIMAL_DIGITS_MAX or not 0 <= (target.scale or 0) <= target.precision:
         return None

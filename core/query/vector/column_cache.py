@@ -3,12 +3,12 @@
     key     (table, stored column, Arrow type of the column)
     entry   the column, and the timestamp at which it was read
 
-All columns of a table here were read in one state of it, so they have their rows in the same order and may stand side
-by side. A reader whose snapshot sees that state takes what is there and reads only what is missing; when the table has
-changed since, its columns are dropped. Readers of older rows than those here are to read for themselves.
+All cached columns of a table were read from the same state of it, so their rows line up. A reader whose snapshot sees
+that state uses the cached columns and reads only the missing ones; if the table has changed since, its columns are
+dropped. Readers of older snapshots bypass the cache.
 
-Bounded in bytes, those of columns being read included: the least recently used column goes first. A table takes at most
-half of the budget; columns that would take more are not kept.
+The cache is bounded in bytes, including columns that are being read, and evicts the least recently used column first. A
+table takes at most half of the budget; columns that would take more are not cached.
 """
 from __future__ import annotations
 
@@ -24,20 +24,20 @@ if TYPE_CHECKING:
 
     from phantomdb.core.query.plan import Source
 
-TABLE_SHARE = 2                      # a table may take one part in so many of the budget
+TABLE_SHARE = 2                      # a table may take 1 / TABLE_SHARE of the budget
 
 Unchanged = Callable[[int, int], bool]                       # (older timestamp, newer timestamp) -> no row changed
 
 
 class CachedColumn(NamedTuple):
-    """What is asked for: a stored column or a field (core/query/plan.py, ScanColumn.source) and its type in Arrow."""
+    """A cache key: a stored column or a field (core/query/plan.py, ScanColumn.source) and its type in Arrow."""
 
     source: Source
     type: pa.DataType
 
 
-Fits = Callable[[int], bool]                                 # asked while reading: are so many bytes in all all right
-# These columns, in this order, at the reader's snapshot; None: they did not fit.
+Fits = Callable[[int], bool]                                 # called while reading: does this total of bytes fit?
+# Reads these columns, in this order, at the reader's snapshot; None: they did not fit.
 Read = Callable[[Sequence[CachedColumn], Fits], "pa.Table | None"]
 
 
@@ -53,7 +53,7 @@ class _Table:
     lock: threading.Lock             # held while missing columns are read, so that two readers read once
     as_of: int = -1
     row_count: int = 0
-    readers: int = 0                 # that hold or wait for the lock: the entry stays
+    readers: int = 0                 # holding or waiting for the lock; they keep the entry alive
     too_large: frozenset[CachedColumn] | None = None         # columns that did not fit
 
 
@@ -89,16 +89,16 @@ class ColumnCache:
                 if not self._is_same(entry, snapshot_ts, is_unchanged):
                     return None
                 with self._mutex:
-                    found = self._found(table, columns)
-                    self._hits += len(found)
-                return _table([found[column] for column in columns]) if len(found) == len(set(columns)) else None
+                    cached = self._cached(table, columns)
+                    self._hits += len(cached)
+                return _table([cached[column] for column in columns]) if len(cached) == len(set(columns)) else None
         finally:
             self._leave(entry, table)
 
     def get(self, table: int, columns: Sequence[CachedColumn], snapshot_ts: int, is_unchanged: Unchanged,
             read: Read) -> pa.Table | None:
-        """The columns of a table as seen at `snapshot_ts`, in the order asked for and named "0", "1", ... There
-        is at least one. None: they are not kept, because they are too large, or what is here is of newer rows.
+        """The columns (at least one) of a table at `snapshot_ts`, in the requested order and named "0", "1", ... None:
+        they are not cached, because they are too large or the cache has a newer state of the table.
 
         `read` gives columns at `snapshot_ts`, all with the same order of rows whenever no row has changed."""
         with self._mutex:
@@ -113,7 +113,7 @@ class ColumnCache:
             self._leave(entry, table)
 
     def measured(self, table: int, bytes_: int) -> None:
-        """Columns that were too large have so many bytes now: they may fit again."""
+        """Records the current size of columns that were too large: they may fit again."""
         with self._mutex:
             entry = self._tables.get(table)
             if entry is not None and bytes_ <= self.table_bytes_max:
@@ -128,9 +128,9 @@ class ColumnCache:
         with self._mutex:
             if not is_same:
                 self._drop_table(table)
-            found = self._found(table, columns)
-            missing = [column for column in dict.fromkeys(columns) if column not in found]
-            self._hits += len(found)
+            cached = self._cached(table, columns)
+            missing = [column for column in dict.fromkeys(columns) if column not in cached]
+            self._hits += len(cached)
             self._misses += len(missing)
         if missing:
             if entry.too_large is not None and entry.too_large <= set(columns):
@@ -138,43 +138,44 @@ class ColumnCache:
             fresh = self._read(entry, table, columns, missing, read)
             if fresh is None:
                 return None
-            if found and fresh.num_rows != entry.row_count:
+            if cached and fresh.num_rows != entry.row_count:
                 raise AssertionError("a table that did not change has another number of rows")
-            found.update(zip(missing, fresh.columns, strict=True))
-            self._keep(entry, table, snapshot_ts, fresh.num_rows, {column: found[column] for column in missing})
+            cached.update(zip(missing, fresh.columns, strict=True))
+            self._keep(entry, table, snapshot_ts, fresh.num_rows, {column: cached[column] for column in missing})
         else:
             entry.as_of = max(entry.as_of, snapshot_ts)      # the state is the same: the next comparison is shorter
-        return _table([found[column] for column in columns])
+        return _table([cached[column] for column in columns])
 
     @staticmethod
     def _is_same(entry: _Table, snapshot_ts: int, is_unchanged: Unchanged) -> bool:
-        """Whether the snapshot sees what is here."""
+        """Whether the snapshot sees the cached state."""
         older, newer = sorted((entry.as_of, snapshot_ts))
         return entry.as_of >= 0 and (older == newer or is_unchanged(older, newer))
 
     def _read(self, entry: _Table, table: int, columns: Sequence[CachedColumn], missing: Sequence[CachedColumn],
               read: Read) -> pa.Table | None:
-        """What is read counts as held. Other columns make room for it, those of its own table too."""
-        taken = 0
+        """Bytes count against the budget as they are read. Other columns are evicted for them, of the same table
+        too."""
+        reserved = 0
 
         def fits(size: int) -> bool:
-            nonlocal taken
+            nonlocal reserved
             with self._mutex:
-                self._bytes += size - taken
-                taken = size
+                self._bytes += size - reserved
+                reserved = size
                 own = [key for key in self._columns if key[0] == table]
-                held = sum(self._columns[key].nbytes for key in own)
+                table_bytes = sum(self._columns[key].nbytes for key in own)
                 for key in own:
-                    if held + size > self.table_bytes_max and key[1] not in columns:
-                        held -= self._columns[key].nbytes
+                    if table_bytes + size > self.table_bytes_max and key[1] not in columns:
+                        table_bytes -= self._columns[key].nbytes
                         self._drop(*key)
                 self._shrink(table)
-                return bool(held + size <= self.table_bytes_max)
+                return bool(table_bytes + size <= self.table_bytes_max)
         try:
             fresh = read(missing, fits)
         finally:
             with self._mutex:
-                self._bytes -= taken
+                self._bytes -= reserved
         if fresh is None:
             entry.too_large = frozenset(columns)
         return fresh
@@ -205,14 +206,14 @@ class ColumnCache:
 
     # ---- under the mutex
 
-    def _found(self, table: int, columns: Sequence[CachedColumn]) -> dict[CachedColumn, pa.ChunkedArray]:
-        found = {column: self._columns[table, column] for column in columns if (table, column) in self._columns}
-        for column in found:
+    def _cached(self, table: int, columns: Sequence[CachedColumn]) -> dict[CachedColumn, pa.ChunkedArray]:
+        cached = {column: self._columns[table, column] for column in columns if (table, column) in self._columns}
+        for column in cached:
             self._columns.move_to_end((table, column))
-        return found
+        return cached
 
     def _shrink(self, spared: int) -> None:
-        """Down to the budget, by columns of other tables."""
+        """Evicts columns of tables other than `spared` until the budget is met."""
         for owner, column in list(self._columns):
             if self._bytes <= self._budget_bytes:
                 return

@@ -1,5 +1,5 @@
-"""Functions of documents that the vector executor calls with the bytes of the document: a field is read without the
-rest. What they give is what the definitions in functions/json.py give.
+"""Functions that the vector executor calls on encoded documents, to read one field without decoding the rest. Their
+results equal those of functions/json.py.
 """
 from __future__ import annotations
 
@@ -13,17 +13,17 @@ from phantomdb.core.values import JSON, TEXT
 
 
 def _field(document: bytes, name: str) -> bytes | None:
-    found = get(document, (name,))
-    return None if found is MISSING else encode(found)
+    value = get(document, (name,))
+    return None if value is MISSING else encode(value)
 
 
 def _field_text(document: bytes, name: str) -> str | None:
-    found = get(document, (name,))
-    return None if found is MISSING else text_of(found)
+    value = get(document, (name,))
+    return None if value is MISSING else text_of(value)
 
 
 def on_bytes(resolved: Resolved) -> Callable[..., Any] | None:
-    """The same function, taking and giving JSON as bytes; None: there is none."""
+    """The same function on JSON as bytes; None if there is no such variant."""
     if resolved.arguments == (JSON, TEXT) and resolved.overload.name in ("->", "->>"):
         return _field if resolved.overload.name == "->" else _field_text
     return None

@@ -1,7 +1,7 @@
-"""The vector executor: a plan, printed as SQL, run by DuckDB over Arrow data that the source of the statement gives.
+"""The vector executor: it prints a plan as SQL, and DuckDB runs that over Arrow data from a TableProvider.
 
     VectorExecutor    one DuckDB instance in memory, bounded, spilling into a folder; it has no tables of its own
-      Session         one connection to it; each running statement has one to itself       (sessions.py)
+      DuckConnection  one connection to it; each running statement has its own             (connections.py)
       VectorResult    Arrow batches as they come, rows made of them                        (results.py)
       Watch           stops a statement from another thread                                (watch.py)
 
@@ -28,18 +28,18 @@ from phantomdb.core.query.vector.functions import StatementFunctions, VectorFunc
 from phantomdb.core.query.vector.lower import Lowered, lower
 from phantomdb.core.query.vector.lower_expressions import Environment
 from phantomdb.core.query.vector.results import VectorResult
-from phantomdb.core.query.vector.sessions import Session, Source
+from phantomdb.core.query.vector.connections import DuckConnection, TableProvider
 from phantomdb.core.query.vector.watch import Calls, Watch, Watchdog
 from phantomdb.core.values import Value
 
 if TYPE_CHECKING:
     import duckdb
 
-IDLE_SESSIONS_MAX = 8
-PRINTED_QUERIES = 200                # whose text is kept
+IDLE_CONNECTIONS_MAX = 8
+PRINTED_QUERIES = 200                # queries whose SQL text is cached
 MIBIBYTE = 1 << 20
 STOP_TIMEOUT_S = 5.0
-SHORT_ROWS = 1_000_000                # of one table: DuckDB reads them in some 10 ms, and no signal need end that
+SHORT_ROWS = 1_000_000                # DuckDB scans so many in about 10 ms, too briefly to need interrupting
 
 
 class VectorExecutor:
@@ -50,65 +50,64 @@ class VectorExecutor:
         self._memory_limit_bytes, self._thread_count = memory_limit_bytes, thread_count
         self._temporary_folder, self._temporary_bytes = temporary_folder, temporary_bytes
         self._lock = threading.Lock()
-        self._connection: duckdb.DuckDBPyConnection | None = None
+        self._database: duckdb.DuckDBPyConnection | None = None
         self._functions: VectorFunctions | None = None
-        self._idle: list[Session] = []
+        self._idle: list[DuckConnection] = []
         self._printed: Bounded[int, tuple[Query, Lowered]] = Bounded(PRINTED_QUERIES)      # by the query's id
         self._watchdog = Watchdog()
         self._watches: set[Watch] = set()                    # of statements that have not ended
         self._calls = Calls()
         self._is_closed = False
-        _note(self)
+        _close_at_exit(self)
 
-    def run(self, query: Query, parameters: Sequence[Value], source: Source, *, cancel: Cancellation | None = None,
-            is_streamed: bool = False) -> VectorResult:
-        """Runs a statement to its end; streamed: up to its first rows, the others are computed as they are asked for,
-        and `source` must give the same rows until then. A result that is not streamed is at most as large as the memory
-        limit.
+    def run(self, query: Query, parameters: Sequence[Value], provider: TableProvider, *,
+            cancel: Cancellation | None = None, is_streamed: bool = False) -> VectorResult:
+        """Runs a statement to its end. If streamed, runs it up to its first rows; the others are computed on demand,
+        and `provider` must give the same rows until then. A result that is not streamed must fit the memory limit.
 
         Errors: those of the functions in the statement; StatementTimeout, StatementCancelled; OutOfQueryMemory;
-        StatementTooComplex; FeatureNotSupported; what `source` raises; DatabaseClosed."""
+        StatementTooComplex; FeatureNotSupported; what `provider` raises; DatabaseClosed."""
         with self._calls.one():
-            result, lowered = self._begun(query, parameters, source, cancel)
+            result, lowered = self._begin(query, parameters, provider, cancel)
             try:
-                most = 0 if is_streamed else self._memory_limit_bytes
+                bytes_max = 0 if is_streamed else self._memory_limit_bytes
                 result.is_short = lowered.is_linear and result.first_rows <= SHORT_ROWS
                 if result.is_short:
-                    result.start(lowered.sql, lowered.parameters, most)
+                    result.start(lowered.sql, lowered.parameters, bytes_max)
                 else:
-                    interruptible.call(lambda: result.start(lowered.sql, lowered.parameters, most), result.cancel)
+                    interruptible.call(lambda: result.start(lowered.sql, lowered.parameters, bytes_max), result.cancel)
             except BaseException:
                 result.close()
                 raise
             return result
 
-    def profile(self, query: Query, parameters: Sequence[Value], source: Source, *, cancel: Cancellation | None = None
-                ) -> dict[str, Any]:
-        """Runs a statement; instead of its rows, what each of DuckDB's operators took, as EXPLAIN (ANALYZE, FORMAT
-        JSON) of DuckDB has it. Errors as of run()."""
+    def profile(self, query: Query, parameters: Sequence[Value], provider: TableProvider, *,
+                cancel: Cancellation | None = None) -> dict[str, Any]:
+        """Runs a statement and returns, instead of its rows, DuckDB's EXPLAIN (ANALYZE, FORMAT JSON). Errors as for
+        run()."""
         with self._calls.one():
-            result, lowered = self._begun(query, parameters, source, cancel)
+            result, lowered = self._begin(query, parameters, provider, cancel)
             try:
-                found: dict[str, Any] = json.loads(result.profile(lowered.sql, lowered.parameters))
-                return found
+                report: dict[str, Any] = json.loads(result.profile(lowered.sql, lowered.parameters))
+                return report
             finally:
                 result.close()
 
-    def _begun(self, query: Query, parameters: Sequence[Value], source: Source, cancel: Cancellation | None
+    def _begin(self, query: Query, parameters: Sequence[Value], provider: TableProvider, cancel: Cancellation | None
                ) -> tuple[VectorResult, Lowered]:
-        """A session with the statement's tables bound."""
-        session = self._take_session()
-        watch = Watch(session, cancel or Cancellation())
+        """Takes a connection and binds the statement's tables to it."""
+        connection = self._take_connection()
+        watch = Watch(connection, cancel or Cancellation())
         self._watches.add(watch)
-        result = VectorResult(self._release, session, watch, query, self._calls)
+        result = VectorResult(self._release, connection, watch, query, self._calls)
         try:
-            watch.functions = functions = session.functions.statement(context.current())
+            watch.functions = functions = connection.functions.statement(context.current())
             lowered = self._lowered(query, parameters, functions)
             result.open_scales = lowered.open_scales
-            session.bind(lowered.tables, source, watch.cancellation.check)
+            connection.bind(lowered.tables, provider, watch.cancellation.check)
             self._watchdog.add(watch)
             watch.cancellation.check()
-            if self._is_closed:                              # since the session was taken
+            if self._is_closed:                              # closed since the connection was taken
                 raise database_closed()
         except BaseException:
             result.close()
@@ -123,16 +122,16 @@ class VectorExecutor:
         self._stop_all()
         with self._lock:
             idle, self._idle = self._idle, []
-            connection, self._connection = self._connection, None
+            database, self._database = self._database, None
         self._watchdog.close()
-        for session in idle:
-            session.close()
-        if connection is not None:
+        for connection in idle:
             connection.close()
+        if database is not None:
+            database.close()
 
     def leave_to_parent(self) -> None:
-        """In a child made by fork, where DuckDB's threads are not: its objects would wait for them at their end, or
-        crash, so they are never freed."""
+        """For a forked child, which lacks DuckDB's threads. Destructors would wait for them or crash, so DuckDB's
+        objects are never freed."""
         self._calls.is_forked = True
         ctypes.pythonapi.Py_IncRef(ctypes.py_object(self))
 
@@ -143,46 +142,46 @@ class VectorExecutor:
         self._calls.wait(STOP_TIMEOUT_S)
 
     def _lowered(self, query: Query, parameters: Sequence[Value], functions: StatementFunctions) -> Lowered:
-        """The text of a query. It is kept where it depends on nothing but the query."""
-        if (found := self._printed.get(id(query))) is not None:
-            return found[1]
+        """The SQL text of a query. It is cached if it depends on nothing but the query."""
+        if (cached := self._printed.get(id(query))) is not None:
+            return cached[1]
         environment = Environment(functions, parameters)
         lowered = lower(query, environment)
         if not parameters and not environment.asks_context:
             self._printed.put(id(query), (query, lowered))
         return lowered
 
-    # ---- sessions
+    # ---- connections
 
-    def _take_session(self) -> Session:
+    def _take_connection(self) -> DuckConnection:
         with self._lock:
             if self._is_closed:
                 raise database_closed()
             if self._idle:
                 return self._idle.pop()
-            if self._connection is None:
-                self._connection = self._connect()
-                self._functions = VectorFunctions(self._connection)
+            if self._database is None:
+                self._database = self._connect()
+                self._functions = VectorFunctions(self._database)
             assert self._functions is not None
-            return Session(self._connection.cursor(), self._functions)
+            return DuckConnection(self._database.cursor(), self._functions)
 
-    def _release(self, session: Session, watch: Watch) -> None:
-        """The statement of `session` has ended."""
+    def _release(self, connection: DuckConnection, watch: Watch) -> None:
+        """The statement of `connection` has ended."""
         if self._calls.is_forked:
             return
         watch.end()
         self._watches.discard(watch)
         self._watchdog.remove(watch)
-        session.clear()
+        connection.clear()
         with self._lock:
-            if not self._is_closed and len(self._idle) < IDLE_SESSIONS_MAX:
-                self._idle.append(session)
+            if not self._is_closed and len(self._idle) < IDLE_CONNECTIONS_MAX:
+                self._idle.append(connection)
                 return
-        session.close()
+        connection.close()
 
     def _connect(self) -> duckdb.DuckDBPyConnection:
         import duckdb
-        _note(self)
+        _close_at_exit(self)
         if self._is_closed:
             raise database_closed()
         config: dict[str, Any] = {
@@ -198,7 +197,7 @@ class VectorExecutor:
         connection = duckdb.connect(":memory:", config=config)
         for setting in ("TimeZone = 'UTC'", "max_expression_depth = 5000", "order_by_non_integer_literal = true",
                         "enable_external_access = false", "lock_configuration = true"):
-            connection.execute(f"SET GLOBAL {setting}")         # a plain SET is of this connection, not of its cursors
+            connection.execute(f"SET GLOBAL {setting}")  # a plain SET would not apply to the connection's cursors
         return connection
 
 
@@ -206,8 +205,8 @@ class VectorExecutor:
 _open: weakref.WeakSet[VectorExecutor] = weakref.WeakSet()
 
 
-def _note(executor: VectorExecutor) -> None:
-    """It is closed when Python ends, before all else that has asked for that by now, DuckDB itself say."""
+def _close_at_exit(executor: VectorExecutor) -> None:
+    """Closes it when Python exits, before all exit handlers registered so far, including DuckDB's own."""
     _open.add(executor)
     atexit.unregister(_close_all)
     atexit.register(_close_all)

@@ -1,4 +1,4 @@
-"""Functions and casts in the SQL for DuckDB: its own where they are ours, else our Python definitions.
+"""Functions and casts in the SQL for DuckDB: its own where they behave like ours, else our Python definitions.
 
     functions = VectorFunctions(connection)                 one for each DuckDB database
     with functions.statement(context) as statement:         one for each statement
@@ -7,12 +7,12 @@
     except duckdb.Error as error:
         raise translate(error)
 
-A definition becomes a function of DuckDB when it is first needed, under a name made of its own and its types, which is
-the same in every database, so the SQL text for a plan is too. It gets Arrow columns and works row by row. An
-aggregate's definition gets the rows of its group as one list. What it raises reaches the caller as it was raised.
+A definition is registered with DuckDB on first use. Its name there derives from its own name and types, so the SQL text
+of a plan is the same in every database. It gets Arrow columns and works row by row. An aggregate's definition gets the
+rows of its group as one list. Exceptions reach the caller unchanged.
 
-A function that asks for the statement's context gets the number of the statement as its first argument, since DuckDB
-calls it from threads of its own.
+A function that needs the statement's context gets the statement's number as its first argument, since DuckDB calls it
+from its own threads.
 """
 from __future__ import annotations
 
@@ -60,17 +60,17 @@ _DIVIDE = "numeric quotient"
 # Errors raised by our functions, by the number in the text DuckDB makes of them. Taken out by translate().
 _raised: dict[int, BaseException] = {}
 _numbers = itertools.count(1)
-_lists: dict[int, list[Any]] = {}       # that statements give to our functions, by the number in their text
-_CHECKED_ROWS = 64                       # computed between two looks at whether the statement is to stop
-_RAISED_MAX = 1000                       # kept at most, should nobody ask for them
+_lists: dict[int, list[Any]] = {}       # long array arguments, by the number that stands for them in the SQL text
+_CHECKED_ROWS = 64                       # rows computed between two checks for cancellation
+_RAISED_MAX = 1000                       # the most errors kept, in case translate() never collects them
 
 
 class VectorFunctions:
-    """The definitions that one DuckDB database knows. For any number of threads."""
+    """The definitions registered with one DuckDB database. Thread safe."""
 
     def __init__(self, connection: duckdb.DuckDBPyConnection) -> None:
         self._connection = connection
-        self._known: set[str] = set()
+        self._registered: set[str] = set()
         self._mutex = threading.Lock()
         self.contexts: dict[int, context.StatementContext] = {}
 
@@ -81,55 +81,56 @@ class VectorFunctions:
 
     def ensure(self, name: str, python: Callable[..., Any], arguments: Sequence[Type], result: Type, *,
                is_strict: bool, asks_context: bool, is_volatile: bool, scale: int | None = None) -> None:
-        """Makes `python` known under `name`. `scale`: of a result that is a numeric."""
+        """Registers `python` under `name`, once. `scale`: of a numeric result."""
         with self._mutex:
-            if name in self._known:
+            if name in self._registered:
                 return
-            taken = [INT, *arguments] if asks_context or not arguments else list(arguments)
+            parameter_types = [INT, *arguments] if asks_context or not arguments else list(arguments)
             create: Any = self._connection.create_function
             encode, arrow_result, named = encoder(result), arrow_type(result), duckdb_type(result)
             if scale is not None:
                 wide = decimal(DECIMAL_DIGITS_MAX, scale)
                 encode, arrow_result, named = exact_decimal(scale), arrow_type(wide), duckdb_type(wide)
             create(name, _row_by_row(self, python, arguments, encode, arrow_result, is_strict, asks_context),
-                   [_parameter_type(type_) for type_ in taken], named, type="arrow",
+                   [_parameter_type(type_) for type_ in parameter_types], named, type="arrow",
                    null_handling="special", side_effects=is_volatile or asks_context)
-            self._known.add(name)
+            self._registered.add(name)
 
     def ensure_clock(self, name: str) -> None:
-        """Makes one of the functions of zones.py known."""
+        """Registers one of the functions of zones.py, once."""
         with self._mutex:
-            if name in self._known:
+            if name in self._registered:
                 return
 
             def run(zones: Any, moments: Any) -> Any:
                 try:
                     return vector_zones.run(name, zones, moments)
                 except Exception as error:
-                    raise _kept(error) from error
-            taken = ["VARCHAR", "TIMESTAMP" if name in (vector_zones.MOMENT, vector_zones.MOMENT_IN) else "TIMESTAMPTZ"]
+                    raise _stash(error) from error
+            takes_local_time = name in (vector_zones.MOMENT, vector_zones.MOMENT_IN)
+            parameter_types = ["VARCHAR", "TIMESTAMP" if takes_local_time else "TIMESTAMPTZ"]
             create: Any = self._connection.create_function
-            create(name, run, taken, "BIGINT", type="arrow", null_handling="special")
-            self._known.add(name)
+            create(name, run, parameter_types, "BIGINT", type="arrow", null_handling="special")
+            self._registered.add(name)
 
     def ensure_aggregate(self, name: str, python: Callable[..., Any], arguments: Sequence[Type], result: Type,
                          finish: Callable[[Any], Any] | None = None) -> None:
         with self._mutex:
-            if name in self._known:
+            if name in self._registered:
                 return
             fields = ", ".join(f"a{index} {_parameter_type(type_)}" for index, type_ in enumerate(arguments))
             create: Any = self._connection.create_function
             create(name, _group_by_group(python, arguments, result, finish), [f"STRUCT({fields or 'a0 BOOLEAN'})[]"],
                    duckdb_type(result), type="arrow", null_handling="special")
-            self._known.add(name)
+            self._registered.add(name)
 
 
 class StatementFunctions:
-    """What prints the functions of one statement. Close it when the statement has run."""
+    """Prints the functions of one statement. Close it when the statement has run."""
 
     def __init__(self, functions: VectorFunctions, number: int) -> None:
         self._functions, self._number = functions, number
-        self.asks_context = False                            # what was printed names this statement
+        self.asks_context = False                            # the printed text is valid for this statement only
         self._lists: list[int] = []
 
     def __enter__(self) -> StatementFunctions:
@@ -160,8 +161,9 @@ class StatementFunctions:
         self.asks_context = self.asks_context or asks
         return native.replace(f"{forms.PYTHON}(", f"{_quoted(name)}({f'{self._number}, ' * asks}")
 
-    def place(self, sql: str, type_: Type) -> str:
-        """SQL text of what DuckDB orders, groups and joins a value by: itself, or of a document bytes in its order."""
+    def sort_key(self, sql: str, type_: Type) -> str:
+        """SQL text of the key by which DuckDB orders, groups and joins a value: the value itself, or for a document its
+        order-preserving bytes."""
         order = order_bytes(type_)
         if order is None:
             return sql
@@ -171,8 +173,8 @@ class StatementFunctions:
 
     def call(self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[Any]] = MappingProxyType({})
              ) -> str:
-        """SQL text of a scalar function; the arguments have the types of `resolved`. `lists`: those that are long and
-        known now, by their places: a definition gets them as they are, not once more with each row."""
+        """SQL text of a scalar function; the arguments have the types of `resolved`. `lists`: long constant arrays, by
+        argument position. A definition gets them directly instead of once for each row."""
         text = self._form(resolved, arguments)
         if text is None and lists and on_bytes(resolved) is None:
             return self._call_with_lists(resolved, arguments, lists)
@@ -181,19 +183,20 @@ class StatementFunctions:
         return self._filled(text, resolved)
 
     def _call_with_lists(self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[Any]]) -> str:
-        python, given, types, places = resolved.overload.python, list(arguments), list(resolved.arguments), set(lists)
-        for place, items in lists.items():
+        python, positions = resolved.overload.python, set(lists)
+        texts, types = list(arguments), list(resolved.arguments)
+        for position, items in lists.items():
             number = next(_numbers)
             _lists[number] = items
             self._lists.append(number)
-            given[place], types[place] = str(number), INT
+            texts[position], types[position] = str(number), INT
 
         def run(*values: Any) -> Any:
-            return python(*(_lists[value] if place in places else value for place, value in enumerate(values)))
+            return python(*(_lists[value] if position in positions else value for position, value in enumerate(values)))
         name = f"{_name_of(resolved)} lists {', '.join(map(str, lists))}"
         self._functions.ensure(name, run, types, resolved.result, is_strict=resolved.overload.is_strict,
                                asks_context=True, is_volatile=resolved.overload.volatility is Volatility.VOLATILE)
-        return self._invoke(name, given, types, asks=True)
+        return self._invoke(name, texts, types, asks=True)
 
     def float_arithmetic(self, steps: str, operands: Sequence[str]) -> str:
         """SQL text of numbers.float_arithmetic()."""
@@ -235,7 +238,7 @@ class StatementFunctions:
 
     def _filled(self, text: str, resolved: Resolved) -> str:
         if forms.PYTHON in text:
-            # the definition takes what the form hands on; those have no free numerics
+            # the form passes its arguments on unconverted; they include no numerics without a precision
             asks = _asks(resolved)
             self.asks_context = self.asks_context or asks
             text = text.replace(f"{forms.PYTHON}(", f"{self._definition(resolved)}({f'{self._number}, ' * asks}")
@@ -246,7 +249,7 @@ class StatementFunctions:
         return self._with_zone(text)
 
     def _with_zone(self, text: str) -> str:
-        """The marks of time zones filled in."""
+        """Fills in the marks of time zones."""
         if forms.LOCAL in text or forms.MOMENT in text or forms.IS_UTC in text:
             self.asks_context = True
             zone = self._functions.contexts[self._number].timezone
@@ -268,7 +271,7 @@ class StatementFunctions:
     def _definition(self, resolved: Resolved) -> str:
         overload = resolved.overload
         name = _name_of(resolved)
-        # documents are bytes to a function that takes them so
+        # a variant that works on bytes gets documents undecoded
         of_bytes = on_bytes(resolved)
         arguments, result = resolved.arguments, resolved.result
         if of_bytes is not None:
@@ -288,16 +291,16 @@ class StatementFunctions:
         return _quoted(name) + self._list(arguments, types, asks)
 
     def _list(self, arguments: Sequence[str], types: Sequence[Type], asks: bool) -> str:
-        given = [self._as_parameter(argument, type_) for argument, type_ in zip(arguments, types, strict=True)]
+        texts = [self._as_parameter(argument, type_) for argument, type_ in zip(arguments, types, strict=True)]
         self.asks_context = self.asks_context or asks
-        if asks or not given:
-            given.insert(0, str(self._number) if asks else "0")
-        return f"({', '.join(given)})"
+        if asks or not texts:
+            texts.insert(0, str(self._number) if asks else "0")
+        return f"({', '.join(texts)})"
 
     @staticmethod
     def _as_parameter(argument: str, type_: Type) -> str:
-        wanted = _parameter_type(type_)
-        return f"CAST({argument} AS {wanted})" if wanted != duckdb_type(type_) else argument
+        name = _parameter_type(type_)
+        return f"CAST({argument} AS {name})" if name != duckdb_type(type_) else argument
 
 
 def _with_bytes(type_: Type) -> Type:
@@ -325,7 +328,7 @@ def _asks(resolved: Resolved) -> bool:
 
 
 def asks_context(source: Type, target: Type) -> bool:
-    """A cast depends on the statement: on its time zone, or on what "now" and "today" are."""
+    """Whether a cast depends on the statement: on its time zone, or on what "now" and "today" are."""
     while source.element is not None:
         source = source.element
     while target.element is not None:
@@ -341,14 +344,14 @@ def _is_rounding(resolved: Resolved) -> bool:
 
 
 def _with_room(value: Decimal | None) -> Decimal | None:
-    """A rounded result, with as many digits as a column of such numerics has; all, if they are not enough."""
+    """Rounds a result to the scale of a numeric column without a precision, unless that would make it zero."""
     if value is None or not value.is_finite():
         return value
     return round_half_away(value, FREE_SCALE) or value
 
 
 def _with_texts(type_: Type) -> Type:
-    """A numeric without declared digits goes as text, which keeps them all, whatever DECIMAL it is in DuckDB."""
+    """A numeric without a precision is passed as text, which keeps all digits of any DECIMAL."""
     if type_.element is not None:
         return array(_with_texts(type_.element))
     return TEXT if type_.kind is Kind.DECIMAL and type_.precision is None else type_
@@ -376,27 +379,27 @@ def _row_by_row(functions: VectorFunctions, python: Callable[..., Any], argument
         return [python(*row) for row in rows]
 
     def compute_checked(rows: list[tuple[Any, ...]], statement: context.StatementContext) -> list[Any]:
-        found: list[Any] = []
+        results: list[Any] = []
         for start in range(0, len(rows), _CHECKED_ROWS):
             statement.check()
-            found += compute(rows[start:start + _CHECKED_ROWS])
-        return found
+            results += compute(rows[start:start + _CHECKED_ROWS])
+        return results
 
     def run(*columns: Any) -> Any:
         try:
-            given = columns[1:] if is_padded else columns
-            values = [decode(column) for decode, column in zip(decoders, given, strict=True)]
+            inputs = columns[1:] if is_padded else columns
+            values = [decode(column) for decode, column in zip(decoders, inputs, strict=True)]
             rows = list(zip(*values, strict=True)) if values else [()] * len(columns[0])
             statement = functions.contexts.get(columns[0][0].as_py()) if asks and rows else None
             if statement is None:
-                found = compute(rows)
+                results = compute(rows)
             else:
                 with context.use(statement):
-                    found = compute_checked(rows, statement)
-            return _as_array(found, encode, arrow_result)
+                    results = compute_checked(rows, statement)
+            return _as_array(results, encode, arrow_result)
         except Exception as error:
-            raise _kept(error) from error
-    # DuckDB counts the parameters, and takes no *columns for several
+            raise _stash(error) from error
+    # DuckDB counts the parameters in the signature, and does not understand *columns
     count = len(arguments) + is_padded
     run.__signature__ = inspect.Signature(                   # type: ignore[attr-defined]
         [inspect.Parameter(f"a{index}", inspect.Parameter.POSITIONAL_ONLY) for index in range(count)])
@@ -411,7 +414,7 @@ def _group_by_group(python: Callable[..., Any], arguments: Sequence[Type], resul
     def run(column: Any) -> Any:
         import pyarrow as pa
         try:
-            found = []
+            results = []
             for group in column:
                 state = python()
                 members = group.values
@@ -424,10 +427,10 @@ def _group_by_group(python: Callable[..., Any], arguments: Sequence[Type], resul
                                   for index, decode in enumerate(decoders)]
                         for row in zip(*values, strict=True):
                             state.add(*row)
-                found.append(state.result() if finish is None else finish(state.result()))
-            return _as_array(found, encode, arrow_result)
+                results.append(state.result() if finish is None else finish(state.result()))
+            return _as_array(results, encode, arrow_result)
         except Exception as error:
-            raise _kept(error) from error
+            raise _stash(error) from error
     return run
 
 
@@ -446,7 +449,7 @@ def _as_array(values: list[Any], encode: Callable[[Any], Any] | None, type_: Any
                              "point that queries over whole tables have room for") from None
 
 
-def _kept(error: BaseException) -> RuntimeError:
+def _stash(error: BaseException) -> RuntimeError:
     number = next(_numbers)
     while len(_raised) >= _RAISED_MAX:
         _raised.pop(next(iter(_raised)), None)
@@ -467,10 +470,10 @@ _WIDTHS = {"INT16": "smallint", "INT32": "integer", "INT64": "bigint", "HUGEINT"
 
 
 def translate(error: Exception) -> Exception:
-    """The error of ours that an error of DuckDB stands for. One of a definition comes out as it was raised."""
+    """Our error for an error of DuckDB. An error that a definition raised is returned unchanged."""
     text = str(error)
-    if (match := re.search(r"phantomdb raised (\d+)\.", text)) and (kept := _raised.pop(int(match.group(1)), None)):
-        return kept if isinstance(kept, Exception) else error
+    if (match := re.search(r"phantomdb raised (\d+)\.", text)) and (original := _raised.pop(int(match.group(1)), None)):
+        return original if isinstance(original, Exception) else error
     if match := re.search(r"phantomdb\[(\w+)\] (.*)", text):
         return _BY_CODE.get(match.group(1), QueryError)(match.group(2))
     name, first = type(error).__name__, text.split("\n", 1)[0].split(": ", 1)[-1]
@@ -499,6 +502,6 @@ def _value_error(first: str) -> Exception:
     if "DECIMAL" in first:
         return NumericTooWide("numeric field overflow: more than 38 digits, or than the type has")
     if re.search(r"(?i)out of range|overflow|does not fit|can't be cast|failed to cast decimal", first):
-        found = next((group for group in width.groups() if group), width.group()) if width else ""
-        return NumericValueOutOfRange(f"{_WIDTHS.get(found, 'value')} out of range")
+        type_name = next((group for group in width.groups() if group), width.group()) if width else ""
+        return NumericValueOutOfRange(f"{_WIDTHS.get(type_name, 'value')} out of range")
     return InvalidTextRepresentation(first)

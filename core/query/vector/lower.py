@@ -5,9 +5,9 @@
 
 Every column is called c<id>, which is unique in the statement: no name needs a qualifier, and a correlated or lateral
 reference is like any other. A node is a SELECT over its input in parentheses; DuckDB flattens them. Tables are called
-scan_<n>, common tables w<id>; what a node needs for itself only is called x<n>, which no plan names.
+scan_<n>, common tables w<id>, and a node's private names x<n>.
 
-Names, types and conversions are decided by the plan; DuckDB is left nothing to guess.
+The plan decides all names, types and conversions, so DuckDB has nothing to infer.
 """
 from __future__ import annotations
 
@@ -61,14 +61,14 @@ from phantomdb.core.query.planning.facts import SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.values.order_bytes import order_bytes
 from phantomdb.core.query.vector.casts import duckdb_type
 from phantomdb.core.query.vector.lower_expressions import Environment, ExpressionPrinter, conjuncts_of
-from phantomdb.core.query.vector.lower_scales import is_free, made_columns, scale_of
+from phantomdb.core.query.vector.lower_scales import column_definitions, is_free, scale_of
 from phantomdb.core.values import NUMERIC, Kind, Type, Value, array
 
 MAX_NESTING = 200                    # levels of nodes
-CHECKED_ROWS = 1000                  # of a table function, between two looks at the clock
-LONGEST_LIST = 1000                  # of numbers that stand beside each row
+CHECKED_ROWS = 1000                  # rows of a table function between two checks for cancellation
+LONGEST_LIST = 1000                  # the longest series that is built as a list for each row
 MAX_COMPUTED_ROWS = 10_000_000       # of a table function that is computed before the query runs
-FIRST_ITEMS = 1 << 60                # number of a column made here, beyond those of plans
+FIRST_ITEMS = 1 << 60                # the first id of columns created here, above those of plans
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,7 +79,7 @@ class InputTable:
     node: Scan | VirtualTable | None
     columns: tuple[Column, ...]
     rows: tuple[tuple[Value, ...], ...] = ()
-    conditions: tuple[Expression, ...] = ()                  # of a scan: the text asks them of its rows, whatever comes
+    conditions: tuple[Expression, ...] = ()                  # of a scan: the text applies them in any case
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,19 +87,19 @@ class Lowered:
     sql: str                             # its columns are r0, r1, ...
     tables: tuple[InputTable, ...]
     parameters: tuple[Any, ...]          # for $1, $2, ...
-    open_scales: frozenset[int]          # columns of numerics of which only their values tell how many digits they need
-    is_linear: bool                      # one table, once, by quick functions: its rows tell how long it takes
+    open_scales: frozenset[int]          # numeric columns whose scale is known only from their values
+    is_linear: bool                      # one scan and only cheap functions: the time follows from the row count
 
 
 def lower(query: Query, environment: Environment) -> Lowered:
     """Errors: StatementTooComplex beyond MAX_NESTING levels; FeatureNotSupported; UndefinedFunction."""
     try:
         printer = _Printer(environment)
-        printer.expressions.made = made = made_columns(query.plan)
+        printer.expressions.definitions = definitions = column_definitions(query.plan)
         outputs = [(column.id, f"r{position}") for position, column in enumerate(query.columns)]
         sql, values = _numbered(printer.select(query.plan, outputs), printer.expressions.values)
-        scales = frozenset(place for place, column in enumerate(query.columns) if is_free(column.type)
-                           and scale_of(column, made, environment.parameters) is None)
+        scales = frozenset(position for position, column in enumerate(query.columns) if is_free(column.type)
+                           and scale_of(column, definitions, environment.parameters) is None)
         is_linear = len(printer.tables) == 1 and not (printer.makes_rows or environment.asks_context)
         return Lowered(sql, tuple(printer.tables), values, scales, is_linear)
     except RecursionError:
@@ -110,14 +110,14 @@ _NUMBER_OF_PARAMETER = re.compile(r"""'(?:[^']|'')*'|"(?:[^"]|"")*"|\$(\d+)""")
 
 
 def _numbered(sql: str, values: Sequence[Any]) -> tuple[str, tuple[Any, ...]]:
-    """The parameters that the text names, numbered anew: others were printed for a part that was then computed here,
-    or left out. DuckDB takes just those that it finds."""
+    """Renumbers the parameters that the text still uses. Others belonged to parts that were then folded or dropped, and
+    DuckDB rejects unused parameters."""
     if not values:
         return sql, ()
     numbers: dict[int, int] = {}
 
-    def renumbered(found: re.Match[str]) -> str:
-        return found[0] if found[1] is None else f"${numbers.setdefault(int(found[1]), len(numbers) + 1)}"
+    def renumbered(match: re.Match[str]) -> str:
+        return match[0] if match[1] is None else f"${numbers.setdefault(int(match[1]), len(numbers) + 1)}"
 
     return _NUMBER_OF_PARAMETER.sub(renumbered, sql), tuple([values[number - 1] for number in numbers])
 
@@ -127,9 +127,9 @@ class _Printer:
     environment: Environment
     tables: list[InputTable] = field(default_factory=list)
     expressions: ExpressionPrinter = field(init=False)
-    names: int = 0                       # x0, x1, ... given out
+    names: int = 0                       # how many of x1, x2, ... are in use
     depth: int = 0
-    makes_rows: bool = False             # other than those it reads
+    makes_rows: bool = False             # the query produces rows beyond those it scans
 
     def __post_init__(self) -> None:
         self.expressions = ExpressionPrinter(self.environment, self.select, self.select_row, self.select_items)
@@ -155,7 +155,7 @@ class _Printer:
 
     def select_row(self, node: Node, columns: Sequence[int]) -> str:
         """SELECT with these columns as one struct, in the order of the node's rows."""
-        members = ", ".join(f"f{place}: c{id_}" for place, id_ in enumerate(columns))
+        members = ", ".join(f"f{position}: c{id_}" for position, id_ in enumerate(columns))
         return f"SELECT {{{members}}} AS {self.new_name()}{self.source(node)}"
 
     def select_items(self, type_: Type, values: Sequence[Value]) -> str:
@@ -167,7 +167,7 @@ class _Printer:
         return ", ".join(items) or f"1 AS {self.new_name()}"
 
     def source(self, node: Node) -> str:
-        """FROM ... with what can be said beside it: WHERE, ORDER BY, LIMIT. Empty for one row without columns."""
+        """FROM with its WHERE, ORDER BY and LIMIT. Empty for one row without columns."""
         limit, keys = "", ""
         if isinstance(node, Limit) and not node.with_ties:
             limit, node = self.limit(node), node.input
@@ -215,8 +215,8 @@ class _Printer:
     @staticmethod
     def is_about(condition: Expression, columns: set[int]) -> bool:
         """Whether it depends on these columns alone."""
-        found = facts(condition)
-        return found.columns <= columns and not found.traits & (SUBQUERY | VOLATILE)
+        properties = facts(condition)
+        return properties.columns <= columns and not properties.traits & (SUBQUERY | VOLATILE)
 
     def table(self, node: Scan | VirtualTable | None, columns: Sequence[Column],
               rows: Sequence[tuple[Value, ...]] = (), conditions: Sequence[Expression] = ()) -> str:
@@ -255,8 +255,8 @@ class _Printer:
         return f"SELECT *, {added}{source}" if source else f"SELECT {added}"
 
     def join(self, node: Join) -> str:
-        if node.is_lateral and (made := self.beside_rows(node)) is not None:
-            return made
+        if node.is_lateral and (text := self.lateral_unnest(node)) is not None:
+            return text
         left = self.relation(node.left)
         right = ("LATERAL " if node.is_lateral and not isinstance(node.right, Join | Scan) else "") + (
             f"(SELECT * FROM {self.relation(node.right)})" if node.is_lateral and isinstance(node.right, Join)
@@ -267,33 +267,33 @@ class _Printer:
         return f"({left} {node.kind.upper()} JOIN {right} ON {condition})"
 
     def whole(self, node: Node) -> str:
-        """FROM with nothing beside it that would apply to what is made of the rows: no ORDER BY, no LIMIT."""
+        """FROM without ORDER BY or LIMIT, which would apply to the enclosing SELECT."""
         return f" FROM {self.relation(node)}" if isinstance(node, Sort | Limit) else self.source(node)
 
     def aggregate(self, node: Aggregate) -> str:
         source = self.whole(node.input)
         computed = [item for item in node.keys if not isinstance(item.expression, Column)]
-        if node.sets is not None:        # a key and a column of the input that an aggregate reads must be two
+        if node.sets is not None:        # a key must be distinct from an input column that an aggregate reads
             computed = list(node.keys)
         if computed:
             source = f" FROM ({self.with_items(node.input, computed)})"
         names = [f"c{item.column.id}" if item in computed else self.print(item.expression) for item in node.keys]
-        places = [self.environment.functions.place(name, item.column.type)
-                  for name, item in zip(names, node.keys, strict=True)]
+        keys = [self.environment.functions.sort_key(name, item.column.type)
+                for name, item in zip(names, node.keys, strict=True)]
         used = {position for positions in node.sets or () for position in positions}
         items = []
-        for position, (name, place, item) in enumerate(zip(names, places, node.keys, strict=True)):
+        for position, (name, key, item) in enumerate(zip(names, keys, node.keys, strict=True)):
             if node.sets is not None and position not in used:
                 name = self.expressions.literal(None, item.column.type)
-            elif place != name:          # one of the equal documents
+            elif key != name:            # one of the equal documents
                 name = f"any_value({name})" if node.sets is None else \
-                    f"CASE WHEN GROUPING({place}) = 0 THEN any_value({name}) END"
+                    f"CASE WHEN GROUPING({key}) = 0 THEN any_value({name}) END"
             items.append(f"{name} AS c{item.column.id}")
         for item in node.aggregates:
             assert isinstance(item.expression, AggregateCall)
             items.append(f"{self.expressions.aggregate(item.expression)} AS c{item.column.id}")
         for column, positions in node.grouping:
-            bits = [f"{2 ** power} * {f'GROUPING({places[position]})' if position in used else 1}"
+            bits = [f"{2 ** power} * {f'GROUPING({keys[position]})' if position in used else 1}"
                     for power, position in enumerate(reversed(positions))]
             text = " + ".join(bits) if node.sets is not None else "0"
             items.append(f"CAST({text} AS {duckdb_type(column.type)}) AS c{column.id}")
@@ -302,10 +302,10 @@ class _Printer:
             items.append(f"count(*) AS {self.new_name()}")
         group = ""
         if node.sets is not None:
-            sets = ", ".join(f"({', '.join(places[position] for position in positions)})" for positions in node.sets)
+            sets = ", ".join(f"({', '.join(keys[position] for position in positions)})" for positions in node.sets)
             group = f" GROUP BY GROUPING SETS ({sets})"
-        elif places:
-            group = f" GROUP BY {', '.join(places)}"
+        elif keys:
+            group = f" GROUP BY {', '.join(keys)}"
         return f"SELECT {self.items(items)}{source}{group}"
 
     def window(self, node: Window) -> str:
@@ -320,14 +320,14 @@ class _Printer:
         if node.on is None:
             return f"SELECT {self.distinct_by(node.columns)}{items}{self.whole(node.input)}"
         order = f" ORDER BY {self.expressions.order(node.order_by)}" if node.order_by else ""
-        on = ", ".join(map(self.expressions.place, node.on))
+        on = ", ".join(map(self.expressions.sort_key, node.on))
         return f"SELECT DISTINCT ON ({on}) {items} FROM {self.relation(node.input)}{order}"
 
     def distinct_by(self, columns: Sequence[Column]) -> str:
         """DISTINCT over these columns."""
         if not has_documents(columns):
             return "DISTINCT "
-        return f"DISTINCT ON ({', '.join(map(self.expressions.place, columns))}) "
+        return f"DISTINCT ON ({', '.join(map(self.expressions.sort_key, columns))}) "
 
     # ---- limits
 
@@ -337,7 +337,7 @@ class _Printer:
         return self.environment.evaluate(expression)
 
     def count(self, expression: Expression | None, clause: str) -> int | str | None:
-        """Number of rows: known, or as text; None where NULL or nothing is said."""
+        """A number of rows: an int if it is constant, else SQL text; None if it is NULL or absent."""
         if expression is None:
             return None
         if not self.expressions.is_constant(expression):
@@ -353,15 +353,15 @@ class _Printer:
         return ("" if count is None else f" LIMIT {count}") + ("" if offset in (None, 0) else f" OFFSET {offset}")
 
     def limit_with_ties(self, node: Limit) -> str:
-        """The rows up to the last one, and those of its rank."""
+        """The rows up to the limit, and those that tie with the last."""
         count, offset = self.count(node.count, "LIMIT"), self.count(node.offset, "OFFSET") or 0
         if not isinstance(node.input, Sort) or count is None:
             raise FeatureNotSupported("WITH TIES without ORDER BY or with no number of rows")
-        place, rank = self.new_name(), self.new_name()
+        row_number, rank = self.new_name(), self.new_name()
         over = f"OVER (ORDER BY {self.expressions.order(node.input.keys)})"
-        return (f"SELECT * FROM (SELECT *, row_number() {over} AS {place}, rank() {over} AS {rank} "
-                f"FROM {self.relation(node.input.input)}) WHERE {place} > {offset} AND {count} > 0 "
-                f"AND {rank} <= {count} + {offset} ORDER BY {place}")
+        return (f"SELECT * FROM (SELECT *, row_number() {over} AS {row_number}, rank() {over} AS {rank} "
+                f"FROM {self.relation(node.input.input)}) WHERE {row_number} > {offset} AND {count} > 0 "
+                f"AND {rank} <= {count} + {offset} ORDER BY {row_number}")
 
     # ---- several inputs
 
@@ -377,16 +377,16 @@ class _Printer:
         return f"({sides[0]}) {node.kind.upper()}{' ALL' if node.is_all else ''} ({sides[1]})"
 
     def set_of_documents(self, node: SetOperation, left: str, right: str) -> str:
-        """Where DuckDB would compare the bytes of documents that are equal."""
+        """A set operation on documents, where DuckDB would compare bytes and miss documents that are equal."""
         distinct = self.distinct_by(node.columns)
         if node.kind is SetKind.UNION:
             return f"SELECT {distinct}* FROM (({left}) UNION ALL ({right}))"
         if node.is_all:
             raise FeatureNotSupported(f"{node.kind.upper()} ALL of documents")
         inner, outer = self.new_name(), self.new_name()
-        place = self.environment.functions.place
-        same = " AND ".join(f"{place(f'{outer}.c{column.id}', column.type)} IS NOT DISTINCT FROM "
-                            f"{place(f'{inner}.c{column.id}', column.type)}" for column in node.columns)
+        key = self.environment.functions.sort_key
+        same = " AND ".join(f"{key(f'{outer}.c{column.id}', column.type)} IS NOT DISTINCT FROM "
+                            f"{key(f'{inner}.c{column.id}', column.type)}" for column in node.columns)
         test = "EXISTS" if node.kind is SetKind.INTERSECT else "NOT EXISTS"
         return f"SELECT {distinct}* FROM ({left}) {outer} WHERE {test} (SELECT 1 FROM ({right}) {inner} WHERE {same})"
 
@@ -401,7 +401,7 @@ class _Printer:
         text = self.select(table.plan, outputs)
         if table.recursive is not None:
             if not table.is_union_all and has_documents(table.outputs):
-                raise FeatureNotSupported("WITH RECURSIVE ... UNION of documents; UNION ALL can be")
+                raise FeatureNotSupported("WITH RECURSIVE ... UNION of documents; use UNION ALL")
             step = self.select(table.recursive, [(column.id, name) for column, (_, name)
                                                  in zip(table.recursive_outputs, outputs, strict=True)])
             # DuckDB takes the types of the first query; a numeric without declared digits needs room for all the others
@@ -429,13 +429,13 @@ class _Printer:
         arguments = [self.print(argument) for argument in node.arguments]
         if node.name == "generate_series" and node.columns[0].type.kind is Kind.INT and node.ordinality is None and (
                 self.is_constant(node)):
-            # by DuckDB's own table function, which makes no list of it; a step of zero is an error here
+            # DuckDB's own table function builds no list; a step of zero must be an error
             for argument in node.arguments[2:]:
                 if self.constant(argument) == 0:
                     raise InvalidParameterValue("step size cannot equal zero")
-            given = ", ".join(f"CAST({argument} AS BIGINT)" for argument in arguments)
+            bounds = ", ".join(f"CAST({argument} AS BIGINT)" for argument in arguments)
             name = duckdb_type(node.columns[0].type)
-            return f"SELECT CAST(generate_series AS {name}) AS c{node.columns[0].id} FROM generate_series({given})"
+            return f"SELECT CAST(generate_series AS {name}) AS c{node.columns[0].id} FROM generate_series({bounds})"
         lists = self.lists(node, resolved, arguments)
         return self.computed_rows(node, resolved.overload) if lists is None else self.unnested(node, lists, "")
 
@@ -464,7 +464,7 @@ class _Printer:
                 for position, column in enumerate(node.columns)]
 
     def unnested(self, node: TableFunction, lists: Sequence[str], source: str) -> str:
-        """The rows that lists stand for; with a `source` beside each of its rows, in their order."""
+        """Unnests lists into rows. With a `source`, does so for each of its rows, keeping their order."""
         names = [self.new_name() for _ in lists]
         inner = ", ".join(f"{text} AS {name}" for text, name in zip(lists, names, strict=True))
         items = [f"unnest({name}) AS c{column.id}" for name, column in zip(names, node.columns, strict=True)]
@@ -474,9 +474,9 @@ class _Printer:
             return f"SELECT * EXCLUDE ({', '.join(names)}), {', '.join(items)} FROM (SELECT *, {inner}{source})"
         return f"SELECT {', '.join(items)} FROM (SELECT {inner})"
 
-    def beside_rows(self, node: Join) -> str | None:
-        """A lateral table function over the rows of the left side; None: the join is another one. DuckDB would join it
-        by a table of all different rows, in any order."""
+    def lateral_unnest(self, node: Join) -> str | None:
+        """A lateral table function, unnested for each row of the left side; None for any other join. DuckDB's own
+        lateral join would go through a table of distinct rows and lose the order."""
         right = node.right
         if not isinstance(right, TableFunction) or node.kind not in (JoinKind.CROSS, JoinKind.INNER) or (
                 node.condition not in (None, TRUE)):
@@ -488,7 +488,7 @@ class _Printer:
         return None if lists is None else f"({self.unnested(right, lists, f' FROM {self.relation(node.left)}')})"
 
     def is_long(self, series: TableFunction) -> bool:
-        """Whether it has too many numbers for a list beside each row."""
+        """Whether it has too many numbers to be built as a list for each row."""
         if series.name != "generate_series" or series.columns[0].type.kind is not Kind.INT:
             return False
         start, stop, *steps = [self.constant(argument) for argument in series.arguments]
@@ -497,7 +497,7 @@ class _Printer:
             step == 0 or (stop - start) // step > LONGEST_LIST)
 
     def computed_rows(self, node: TableFunction, overload: Overload) -> str:
-        self.environment.is_for_now = self.environment.is_for_now or overload.volatility is not Volatility.IMMUTABLE
+        self.environment.is_statement_bound |= overload.volatility is not Volatility.IMMUTABLE
         values = [self.constant(argument) for argument in node.arguments]
         rows: list[tuple[Value, ...]] = []
         if not (overload.is_strict and None in values):
@@ -522,7 +522,7 @@ def has_documents(columns: Sequence[Column]) -> bool:
 
 
 def _counted(rows: Iterable[Any]) -> Iterator[Any]:
-    """The same rows, which are all kept in memory. StatementTimeout, ProgramLimitExceeded."""
+    """The same rows, limited in number because they are kept in memory. StatementTimeout, ProgramLimitExceeded."""
     check = context.current().check
     for number, row in enumerate(rows):
         if number % CHECKED_ROWS == 0:

@@ -1,8 +1,8 @@
 """Expressions of the plan as SQL text for DuckDB.
 
-How functions and casts are printed is core/query/vector/functions.py. What depends on no row is computed here, once, by
-the row evaluator, and printed as a literal: so now() is one moment for the whole statement. What raises there is
-printed as it stands, and raises when it is reached, if it is.
+core/query/vector/functions.py prints functions and casts. An expression that depends on no row is computed here, once,
+by the row evaluator, and printed as a literal: so now() is the same throughout the statement. If that raises an error,
+the expression is printed as it is, and raises only if execution reaches it.
 """
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ from phantomdb.core.query.vector.functions import asks_context
 from phantomdb.core.values import ANY, DOUBLE, JSON, NUMERIC, TEXT, Kind, Type, Value
 
 MAX_NESTING = 200                    # levels of an expression
-MANY_ITEMS = 50                      # of an array: as a table, in which DuckDB looks values up
+MANY_ITEMS = 50                      # an array this long becomes a table, in which DuckDB looks values up
 _CHAINED = ("and", "or")             # with all their terms at once
 _SYMBOLS = {**{symbol: symbol for symbol in ("=", "<>", "<", "<=", ">", ">=")},
             "is distinct from": "IS DISTINCT FROM", "is not distinct from": "IS NOT DISTINCT FROM"}
@@ -62,10 +62,10 @@ Items = list[Any]
 class Functions(Protocol):
     """The functions of one statement: core/query/vector/functions.py, StatementFunctions."""
 
-    asks_context: bool                   # one that was printed does
+    asks_context: bool                   # true if a printed function needs it
 
     def cast(self, sql: str, source: Type, target: Type, is_explicit: bool = False) -> str: ...
-    def place(self, sql: str, type_: Type) -> str: ...
+    def sort_key(self, sql: str, type_: Type) -> str: ...
     def call(self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[Any]] = ...) -> str: ...
     def float_arithmetic(self, steps: str, operands: Sequence[str]) -> str: ...
     def aggregate(self, resolved: Resolved, arguments: Sequence[str], *, is_distinct: bool = False, order_by: str = "",
@@ -74,20 +74,20 @@ class Functions(Protocol):
 
 @dataclass(slots=True)
 class Environment:
-    """What printing a statement asks of its surroundings."""
+    """What the printer of a statement needs from outside."""
 
     functions: Functions
     parameters: Sequence[Value]
-    is_for_now: bool = False             # a value was computed that another statement may not have
+    is_statement_bound: bool = False     # a folded value is valid for this statement only
 
     @property
     def asks_context(self) -> bool:
-        """Whether what was printed holds for this statement only: now() is in it, or the session's time zone."""
-        return self.is_for_now or self.functions.asks_context
+        """Whether the printed text is valid for this statement only: it contains now(), or the session's time zone."""
+        return self.is_statement_bound or self.functions.asks_context
 
     def evaluate(self, expression: Expression) -> Value:
         """The value of an expression that depends on no row."""
-        self.is_for_now = self.is_for_now or any(_asks_context(part) for part in walk(expression))
+        self.is_statement_bound = self.is_statement_bound or any(_asks_context(part) for part in walk(expression))
         return cast(Value, compile_expression(expression, {}, EvaluationContext(self.parameters))(()))
 
 
@@ -123,7 +123,7 @@ class ExpressionPrinter:
     select_items: ItemPrinter
     used_parameters: dict[int, int] = field(default_factory=dict)     # index in the plan -> number in the text
     values: list[Any] = field(default_factory=list)                   # of those numbers, for DuckDB
-    made: dict[int, Expression] = field(default_factory=dict)         # what columns are made of, by id
+    definitions: dict[int, Expression] = field(default_factory=dict)  # of computed columns, by id
     _depth: int = 0
     _texts: dict[int, str] = field(default_factory=dict)              # of first operands, by id: see print()
 
@@ -132,7 +132,7 @@ class ExpressionPrinter:
         text = self._texts.pop(id(expression), None)
         if text is not None:
             return text
-        # a + b + c + ... is one level: what stands first is printed before the operator that it belongs to
+        # a + b + c + ... counts as one level: first operands are printed ahead, without recursion
         chain = [expression]
         while isinstance(last := chain[-1], Call) and last.arguments and not _is_printed_whole(last) and (
                 isinstance(last.arguments[0], Call) and not self.is_constant(last.arguments[0])):
@@ -162,7 +162,7 @@ class ExpressionPrinter:
             try:
                 return self.literal(self.environment.evaluate(expression), expression.type)
             except (QueryError, MemoryError):
-                pass                 # raises when it is reached, by the text below
+                pass                 # the text below raises it, if it is reached
         match expression:
             case Call():
                 return self.call(expression)
@@ -175,7 +175,7 @@ class ExpressionPrinter:
                 branches = " ".join(f"WHEN {self.print(condition)} THEN {self.print(value)}"
                                     for condition, value in expression.branches)
                 return f"(CASE {branches} ELSE {self.print(expression.default)} END)"
-            case Field():                # one that no scan reads: planning/optimizer.py, read_fields
+            case Field():                # a field that no scan reads; see read_fields in planning/optimizer.py
                 return self.print(_steps(expression))
             case Subquery():
                 return self.subquery(expression)
@@ -204,12 +204,12 @@ class ExpressionPrinter:
         """Depends on no row and has the same value throughout the statement."""
         if not isinstance(expression, Literal | Parameter | Call | Cast | Case):
             return False
-        found = facts(expression)
-        return not found.columns and not found.traits & (VOLATILE | SUBQUERY | FIELD)
+        properties = facts(expression)
+        return not properties.columns and not properties.traits & (VOLATILE | SUBQUERY | FIELD)
 
     @staticmethod
     def is_volatile(expression: Expression) -> bool:
-        """Another value each time it is asked."""
+        """Whether it may have another value each time it is evaluated."""
         return bool(facts(expression).traits & VOLATILE)
 
     # ---- functions
@@ -217,91 +217,91 @@ class ExpressionPrinter:
     def call(self, call: Call) -> str:
         if call.name in _CHAINED:
             return "(" + f" {call.name.upper()} ".join(self.print(term) for term in chain(call)) + ")"
-        if call.name == "*" and native_product(call, self.made, self.environment.parameters) is not None:
+        if call.name == "*" and native_product(call, self.definitions, self.environment.parameters) is not None:
             return f"({self.print(call.arguments[0])} * {self.print(call.arguments[1])})"
         if _is_floats(call):
             return self.float_arithmetic(call)
         if call.name in _UNITING and any(argument.type == NUMERIC for argument in call.arguments):
             self.require_exact(*call.arguments)
-        if call.name in _SYMBOLS and any(_is_placed(argument.type) for argument in call.arguments):
-            return self.compare_places(_SYMBOLS[call.name], *call.arguments)
-        if call.name in _MEMBERSHIP and (found := self.looked_up(call)) is not None:
-            return found
-        if call.name in _SHARING and (found := self.shared(call)) is not None:
-            return found
+        if call.name in _SYMBOLS and any(_has_sort_key(argument.type) for argument in call.arguments):
+            return self.compare_keys(_SYMBOLS[call.name], *call.arguments)
+        if call.name in _MEMBERSHIP and (text := self.membership(call)) is not None:
+            return text
+        if call.name in _SHARING and (text := self.array_overlap(call)) is not None:
+            return text
         return self.environment.functions.call(overload_of(call), [self.print(argument) for argument in call.arguments],
                                                self.long_lists(call))
 
     def long_lists(self, call: Call) -> dict[int, Items]:
-        """Arrays among the arguments that are known now and have many items, by their places."""
-        found: dict[int, Items] = {}
-        for place, argument in enumerate(call.arguments):
+        """The arguments that are long constant arrays, by position."""
+        lists: dict[int, Items] = {}
+        for position, argument in enumerate(call.arguments):
             if argument.type.element is not None and (items := self.many_items(argument)) is not None:
-                found[place] = items
-        return found
+                lists[position] = items
+        return lists
 
     def require_exact(self, *parts: Expression) -> None:
-        """Of numerics that DuckDB makes one type of."""
-        given, others = [], []
+        """Checks numerics that DuckDB converts to a common type. NumericTooWide."""
+        constants, others = [], []
         for part in parts:
-            while isinstance(part, Column) and part.id in self.made:
-                part = self.made[part.id]
+            while isinstance(part, Column) and part.id in self.definitions:
+                part = self.definitions[part.id]
             try:
                 if self.is_constant(part):
-                    given.append(self.environment.evaluate(part))
+                    constants.append(self.environment.evaluate(part))
                     continue
             except QueryError:           # raises when it is reached
                 pass
             others.append(part.type)
-        require_exact(given, others)
+        require_exact(constants, others)
 
-    def looked_up(self, call: Call) -> str | None:
-        """Membership in an array that is known now and has many items; None: in another one."""
+    def membership(self, call: Call) -> str | None:
+        """Membership in a long constant array; None for any other array."""
         value, items = call.arguments
         if items.type.element is None or value.type.kind is not items.type.element.kind:
             return None
-        found = self.many_places(items)
-        return None if found is None else f"({self.place(value)} {_MEMBERSHIP[call.name]} ({found}))"
+        keys = self.many_keys(items)
+        return None if keys is None else f"({self.sort_key(value)} {_MEMBERSHIP[call.name]} ({keys}))"
 
-    def shared(self, call: Call) -> str | None:
-        """Whether an array has elements of another one that is known now and has many, or only such; None: neither."""
+    def array_overlap(self, call: Call) -> str | None:
+        """Overlap with a long constant array, or containment in it; None for any other array."""
         value, items = call.arguments
         if call.name == "@>" or (call.name == "&&" and self.is_constant(value)):
             value, items = items, value
         element = value.type.element
         if element is None or items.type.element is None or element.kind is not items.type.element.kind or (
-                element.is_padded or self.is_constant(value)) or (found := self.many_places(items)) is None:
+                element.is_padded or self.is_constant(value)) or (keys := self.many_keys(items)) is None:
             return None
-        is_there = f"{self.environment.functions.place('x', element)} IN ({found})"
+        is_member = f"{self.environment.functions.sort_key('x', element)} IN ({keys})"
         text = self.print(value)
-        test = f"EXISTS (SELECT 1 FROM unnest({text}) u(x) WHERE {is_there})" if call.name == "&&" else (
-            f"NOT EXISTS (SELECT 1 FROM unnest({text}) u(x) WHERE ({is_there}) IS NOT TRUE)")
+        test = f"EXISTS (SELECT 1 FROM unnest({text}) u(x) WHERE {is_member})" if call.name == "&&" else (
+            f"NOT EXISTS (SELECT 1 FROM unnest({text}) u(x) WHERE ({is_member}) IS NOT TRUE)")
         return f"(CASE WHEN {text} IS NOT NULL THEN {test} END)"
 
-    def many_places(self, items: Expression) -> str | None:
-        """SELECT with what DuckDB compares elements by, of an array that is known now and has many."""
+    def many_keys(self, items: Expression) -> str | None:
+        """A SELECT of the sort keys of a long constant array's elements; None for any other array."""
         element = items.type.element
         if element is None or element.kind not in _LOOKED_UP or element.is_padded or (
-                given := self.many_items(items)) is None:
+                values := self.many_items(items)) is None:
             return None
-        item = self.environment.functions.place("x", element)
-        return f"SELECT {item} FROM ({self.select_items(element, given)}) t(x)"
+        item = self.environment.functions.sort_key("x", element)
+        return f"SELECT {item} FROM ({self.select_items(element, values)}) t(x)"
 
     def many_items(self, items: Expression) -> Items | None:
-        """Of an array that is known now and has many; else None."""
+        """The elements of a long constant array; else None."""
         if not self.is_constant(items):
             return None
         try:
-            given: Any = self.environment.evaluate(items)
+            values: Any = self.environment.evaluate(items)
         except QueryError:               # raises when it is reached
             return None
-        return None if given is None or len(given) < MANY_ITEMS else given
+        return None if values is None or len(values) < MANY_ITEMS else values
 
     def float_arithmetic(self, call: Call) -> str:
-        """Sums, differences and products of many floats, looked at once at the end: what was infinite on the way is not
-        finite there. Then the definitions say whether that is an error."""
+        """Sums, differences and products of several floats, checked once at the end, since an intermediate infinity
+        leaves the result non-finite. The Python definitions then decide whether that is an error."""
         operands: list[str] = []
-        steps: list[str] = []            # numbers of operands, and operators behind theirs
+        steps: list[str] = []            # operand numbers and operators, in postfix order
         tests: list[str] = []
 
         def operand(expression: Expression) -> str:
@@ -315,7 +315,7 @@ class ExpressionPrinter:
             left = operand(part.arguments[0]) if first is None else first
             right = operand(part.arguments[1])
             steps.append(part.name)
-            if part.name == "*":         # too little for a float is an error, too
+            if part.name == "*":         # underflow is an error, too
                 tests.append(f"({left} * {right} <> 0 OR {left} = 0 OR {right} = 0)")
             return f"({left} {part.name} {right})"
 
@@ -329,13 +329,13 @@ class ExpressionPrinter:
 
         return once(operands, body)
 
-    def place(self, expression: Expression) -> str:
+    def sort_key(self, expression: Expression) -> str:
         """What DuckDB orders and groups it by."""
-        return self.environment.functions.place(self.print(expression), expression.type)
+        return self.environment.functions.sort_key(self.print(expression), expression.type)
 
-    def compare_places(self, symbol: str, left: Expression, right: Expression) -> str:
+    def compare_keys(self, symbol: str, left: Expression, right: Expression) -> str:
         """Documents are compared by bytes, by which DuckDB can also join them."""
-        return f"({self.place(left)} {symbol} {self.place(right)})"
+        return f"({self.sort_key(left)} {symbol} {self.sort_key(right)})"
 
     # ---- subqueries
 
@@ -353,7 +353,7 @@ class ExpressionPrinter:
         return self.quantified(subquery)
 
     def quantified(self, subquery: Subquery) -> str:
-        """ANY and ALL. DuckDB's own where it compares as the plan does; else by counting what the comparison gives."""
+        """ANY and ALL: DuckDB's own where it compares as the plan does; else an aggregate over the comparisons."""
         outputs = [(column.id, f"c{column.id}") for column in subquery.outputs]
         name, is_any = subquery.operator, subquery.kind is SubqueryKind.ANY
         pairs = list(zip(subquery.left, subquery.outputs, strict=True))
@@ -383,8 +383,8 @@ class ExpressionPrinter:
         return test.strip("()") == f"l {name} r"
 
     def compare(self, name: str, left: Expression, right: Expression) -> str:
-        if _is_placed(left.type):
-            return self.compare_places(name, left, right)
+        if _has_sort_key(left.type):
+            return self.compare_keys(name, left, right)
         return self.environment.functions.call(_resolved(name, (left.type, right.type)),
                                                [self.print(left), self.print(right)])
 
@@ -405,17 +405,17 @@ class ExpressionPrinter:
     # ---- order, aggregates, windows
 
     def order(self, keys: Sequence[SortKey]) -> str:
-        return ", ".join(f"{self.place(key.expression)} {'DESC' if key.is_descending else 'ASC'} "
+        return ", ".join(f"{self.sort_key(key.expression)} {'DESC' if key.is_descending else 'ASC'} "
                          f"NULLS {'FIRST' if key.nulls_first else 'LAST'}" for key in keys)
 
     def aggregate(self, call: AggregateCall, over: str = "", ignore_nulls: bool = False) -> str:
         """`over`: the text of OVER (...), where there is one."""
         tail = [f"FILTER (WHERE {self.print(call.condition)})"] if call.condition is not None else []
         arguments = [self.print(argument) for argument in call.arguments]
-        if call.is_distinct and any(_is_placed(argument.type) for argument in call.arguments):
+        if call.is_distinct and any(_has_sort_key(argument.type) for argument in call.arguments):
             if call.name != "count":
                 raise FeatureNotSupported(f"{call.name}(DISTINCT ...) of documents")
-            arguments = [self.place(argument) for argument in call.arguments]
+            arguments = [self.sort_key(argument) for argument in call.arguments]
         keys = call.order_by
         if call.name == "percentile_cont":                   # DuckDB computes with what it orders
             keys = tuple([SortKey(value, key.is_descending, key.nulls_first)
@@ -428,7 +428,7 @@ class ExpressionPrinter:
     def window(self, call: WindowCall) -> str:
         parts = []
         if call.partition_by:
-            parts.append(f"PARTITION BY {', '.join(map(self.place, call.partition_by))}")
+            parts.append(f"PARTITION BY {', '.join(map(self.sort_key, call.partition_by))}")
         if call.order_by:
             parts.append(f"ORDER BY {self.order(call.order_by)}")
         if call.frame is not None:
@@ -444,12 +444,12 @@ class ExpressionPrinter:
         return kind.upper() if offset is None else f"{self.print(offset)} {kind.upper()}"
 
 
-def _is_placed(type_: Type) -> bool:
+def _has_sort_key(type_: Type) -> bool:
     return order_bytes(type_) is not None
 
 
 def _is_floats(call: Call) -> bool:
-    """Arithmetic of more than two."""
+    """Whether it is float arithmetic on more than two operands."""
     return _is_float_arithmetic(call) and any(map(_is_float_arithmetic, call.arguments))
 
 
@@ -458,7 +458,7 @@ def _is_printed_whole(call: Call) -> bool:
 
 
 def _is_float_arithmetic(expression: Expression) -> bool:
-    """A sum or difference, or a product of two things that are neither."""
+    """A sum or difference of doubles, or a product whose factors are not calls."""
     if not isinstance(expression, Call) or expression.type != DOUBLE or expression.name not in ("+", "-", "*"):
         return False
     arguments = expression.arguments
@@ -467,12 +467,12 @@ def _is_float_arithmetic(expression: Expression) -> bool:
 
 
 def _steps(field: Field) -> Expression:
-    """The same by the operators of jsonb."""
+    """The field as a chain of jsonb operators."""
     value = field.document if field.document.type == JSON else Cast(JSON, field.document)
     for name in field.path:
         value = Call(JSON, "->", (value, Literal(TEXT, name)))
-    found = Cast(ANY, value)
-    return found if field.type == ANY else Cast(field.type, found)
+    untyped = Cast(ANY, value)
+    return untyped if field.type == ANY else Cast(field.type, untyped)
 
 
 def conjuncts_of(condition: Expression) -> list[Expression]:

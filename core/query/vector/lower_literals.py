@@ -1,4 +1,4 @@
-"""Values as SQL text for DuckDB: exact, with their type written out, nothing left to its own guesses.
+"""Values as SQL text for DuckDB: exact, and with explicit types, so that it infers nothing.
 
     Decimal("1.50"), numeric(5,2)   ->   CAST('1.50' AS DECIMAL(5,2))
 
@@ -16,7 +16,6 @@ from phantomdb.core.query.values.moments import is_infinite
 from phantomdb.core.query.vector.casts import DECIMAL_DIGITS_MAX, duckdb_type
 from phantomdb.core.query.errors import NumericTooWide
 from phantomdb.core.values import Interval, Kind, Type
-
 
 
 def literal(value: Any, type_: Type) -> str:
@@ -51,7 +50,7 @@ def literal(value: Any, type_: Type) -> str:
 
 
 def parameter_value(value: Any, type_: Type) -> Any:
-    """`value` in a form that DuckDB takes as a parameter and CAST makes exactly the value again."""
+    """`value` in a form that DuckDB accepts as a parameter and that CAST restores exactly."""
     if value is None or type_.kind in (Kind.BOOL, Kind.INT, Kind.TEXT, Kind.BYTES, Kind.NULL):
         return value
     match type_.kind:
@@ -67,7 +66,7 @@ def parameter_value(value: Any, type_: Type) -> Any:
 
 
 def parameter_type_name(value: Any, type_: Type) -> str:
-    """The type a parameter is cast to: that of `type_`, for a decimal without one that of its digits."""
+    """The type a parameter is cast to: `type_`, or for a numeric without a precision one that fits its digits."""
     if type_.kind is Kind.DECIMAL and value is not None:
         return _decimal_name(value, type_)
     return duckdb_type(type_)

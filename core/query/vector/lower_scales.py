@@ -2,7 +2,7 @@
 
     avg(x) 16     x / y 16     0.2 * avg(x) 17     a column of such a type: not known, the scan finds out
 
-DuckDB multiplies by itself, and exactly, where the scales are known and add up to no more than it can have.
+DuckDB multiplies natively, and exactly, where the scales are known and their sum is within its limit.
 """
 from __future__ import annotations
 
@@ -22,18 +22,18 @@ from phantomdb.core.values import NUMERIC, Kind, Type, Value
 NATIVE_SCALE_MAX = 32                # of a product that DuckDB computes: six digits before the point at least
 
 
-def made_columns(tree: Node) -> dict[int, Expression]:
-    """What each column that a node of the tree computes is made of."""
-    found: dict[int, Expression] = {}
+def column_definitions(tree: Node) -> dict[int, Expression]:
+    """The expression of each column that a node of the tree computes."""
+    definitions: dict[int, Expression] = {}
     try:
         for node in walk(tree):
             for name in ("items", "keys", "aggregates"):
                 for item in getattr(node, name, ()):
                     if isinstance(item, Item) and item.expression != item.column:
-                        found[item.column.id] = item.expression
-    except RecursionError:               # under a chain of thousands of terms; those not found are not known
+                        definitions[item.column.id] = item.expression
+    except RecursionError:               # a chain of thousands of terms: the remaining columns stay unknown
         pass
-    return found
+    return definitions
 
 
 def is_free(type_: Type) -> bool:
@@ -42,10 +42,10 @@ def is_free(type_: Type) -> bool:
         type_.precision is None)
 
 
-def scale_of(expression: Expression, made: Mapping[int, Expression], parameters: Sequence[Any]) -> int | None:
-    """Of a numeric expression; None: it is not known."""
+def scale_of(expression: Expression, definitions: Mapping[int, Expression], parameters: Sequence[Any]) -> int | None:
+    """The scale of a numeric expression; None if it is unknown."""
     def of(part: Expression) -> int | None:
-        return scale_of(part, made, parameters)
+        return scale_of(part, definitions, parameters)
     if expression.type.kind is Kind.INT:
         return 0
     if expression.type.kind is not Kind.DECIMAL:
@@ -58,7 +58,7 @@ def scale_of(expression: Expression, made: Mapping[int, Expression], parameters:
         case Parameter():
             return _digits(parameters[expression.index])
         case Column():
-            return of(made[expression.id]) if expression.id in made else None
+            return of(definitions[expression.id]) if expression.id in definitions else None
         case Cast():
             return of(expression.argument) if expression.argument.type.kind is Kind.DECIMAL else FREE_SCALE
         case WindowCall():
@@ -70,30 +70,30 @@ def scale_of(expression: Expression, made: Mapping[int, Expression], parameters:
         case Call() if expression.name == "/":
             return FREE_SCALE
         case Call() if expression.name == "*":
-            return PRODUCT_SCALE if (found := native_product(expression, made, parameters)) is None else found
+            product_scale = native_product(expression, definitions, parameters)
+            return PRODUCT_SCALE if product_scale is None else product_scale
         case Call() if expression.name in ("+", "-") and len(expression.arguments) == 2:
             scales = [of(argument) for argument in expression.arguments]
             return None if None in scales else max(scale for scale in scales if scale is not None)
     return None
 
 
-def native_product(call: Call, made: Mapping[int, Expression], parameters: Sequence[Any]) -> int | None:
+def native_product(call: Call, definitions: Mapping[int, Expression], parameters: Sequence[Any]) -> int | None:
     """The scale of a product that DuckDB may compute; None: it may not."""
     if call.name != "*" or call.type != NUMERIC:
         return None
     total = 0
     for argument in call.arguments:
-        scale = scale_of(argument, made, parameters)
+        scale = scale_of(argument, definitions, parameters)
         if scale is None:
             return None
         total += scale
     return total if total <= NATIVE_SCALE_MAX else None
 
 
-def require_exact(given: Sequence[Value], others: Iterable[Type]) -> None:
-    """NumericTooWide: numbers that were given have more digits after the point than DuckDB leaves them where it makes
-    one type of theirs and others'."""
-    sizes = [digits_of(number) for value in given for number in (value if isinstance(value, list) else (value,))
+def require_exact(constants: Sequence[Value], others: Iterable[Type]) -> None:
+    """NumericTooWide: DuckDB would round the constants when it converts them and `others` to a common type."""
+    sizes = [digits_of(number) for value in constants for number in (value if isinstance(value, list) else (value,))
              if isinstance(number, Decimal)]
     scale = max((scale for _, scale in sizes), default=0)
     if scale <= FREE_SCALE:

@@ -18,31 +18,31 @@ from phantomdb.core.query.vector.functions import translate
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core.query.vector.sessions import Session
+    from phantomdb.core.query.vector.connections import DuckConnection
     from phantomdb.core.query.vector.watch import Calls, Watch
 
 
 class VectorResult(ArrowRows):
-    """The rows of a statement, for one thread at a time. `close` ends a statement of which no more is wanted; so does
-    the garbage collector."""
+    """The rows of a statement, for one thread at a time. `close` ends the statement early; so does the garbage
+    collector."""
 
-    def __init__(self, release: Callable[[Session, Watch], None], session: Session, watch: Watch, query: Query,
-                 calls: Calls) -> None:
+    def __init__(self, release: Callable[[DuckConnection, Watch], None], connection: DuckConnection, watch: Watch,
+                 query: Query, calls: Calls) -> None:
         super().__init__(query.names, [column.type for column in query.columns])
-        self._session, self._watch, self._calls = session, watch, calls
+        self._connection, self._watch, self._calls = connection, watch, calls
         self._pending: deque[pa.RecordBatch] = deque()
         self._all: list[pa.RecordBatch] | None = None        # of a result that is not streamed
-        self._rows: list[tuple[Any, ...]] = []               # made, not yet fetched
+        self._rows: list[tuple[Any, ...]] = []               # converted, not yet fetched
         self._at = 0
-        self.is_short = False                                # it ends before anybody could press Ctrl-C
-        self._end = weakref.finalize(self, release, session, watch)
+        self.is_short = False                                # too short to need interrupting by Ctrl-C
+        self._end = weakref.finalize(self, release, connection, watch)
         self._end.atexit = False                             # the executor closes them all
 
     def start(self, sql: str, parameters: Sequence[Any], bytes_max: int) -> None:
-        """Runs the text: the first batch, and more as long as they have `bytes_max` in all. OutOfQueryMemory: all do
-        not fit; 0 stands for the first batch only."""
-        session = self._session
-        reader = self._call(lambda: session.run(sql, parameters, is_streamed=not bytes_max))
+        """Runs the text and buffers all batches; if `bytes_max` is 0, only the first. OutOfQueryMemory: they exceed
+        `bytes_max`."""
+        connection = self._connection
+        reader = self._call(lambda: connection.run(sql, parameters, is_streamed=not bytes_max))
         self._watch.reader = reader
         self._schema = self._result_schema(reader.schema)
         size = row_count = 0
@@ -54,14 +54,14 @@ class VectorResult(ArrowRows):
                 return
             if size > bytes_max:
                 raise OutOfQueryMemory("the result is larger than query_memory_bytes; stream it, or ask for less")
-        session.learn(sql, parameters, row_count)
+        connection.learn(sql, parameters, row_count)
         self.close()
         self._all = list(self._pending) if bytes_max else None
 
     @property
     def first_rows(self) -> float:
-        """How many the first table has, as far as is known."""
-        slots = self._session.slots
+        """The row count of the first table; infinite if it is unknown."""
+        slots = self._connection.slots
         count = slots[0].rows() if slots else None
         return math.inf if count is None else count
 
@@ -70,8 +70,8 @@ class VectorResult(ArrowRows):
         self._watch.cancellation.cancel()
 
     def profile(self, sql: str, parameters: Sequence[Any]) -> str:
-        """Runs the text for what it took, as JSON of DuckDB."""
-        text: str = self._call(lambda: self._session.cursor.execute(
+        """Runs the text and returns DuckDB's profile, as JSON."""
+        text: str = self._call(lambda: self._connection.cursor.execute(
             f"EXPLAIN (ANALYZE, FORMAT JSON) {sql}", list(parameters) or None).fetchall())[0][1]
         return text
 
@@ -92,7 +92,7 @@ class VectorResult(ArrowRows):
     def _translate(self, error: Exception) -> BaseException:
         if self._watch.is_closing:
             return database_closed()
-        return (self._session.failure() or (error if isinstance(error, PhantomError) else None)
+        return (self._connection.failure() or (error if isinstance(error, PhantomError) else None)
                 or self._watch.cancellation.reason() or translate(error))
 
     def _next(self) -> pa.RecordBatch | None:
@@ -112,9 +112,9 @@ class VectorResult(ArrowRows):
     def _result_schema(self, schema: pa.Schema) -> pa.Schema:
         import pyarrow as pa
         fields = []
-        found_types = schema.types if self.types else []         # of no columns: one that tells the number of rows
-        for name, type_, found in zip(self.names, self.types, found_types, strict=True):
-            fields.append(pa.field(name, found if values.is_open(type_) else values.arrow_type(type_)))
+        actual_types = schema.types if self.types else []        # a result without columns has a dummy one
+        for name, type_, actual in zip(self.names, self.types, actual_types, strict=True):
+            fields.append(pa.field(name, actual if values.is_open(type_) else values.arrow_type(type_)))
         return pa.schema(fields)
 
     def _converted(self, batch: pa.RecordBatch) -> pa.RecordBatch:
@@ -128,7 +128,7 @@ class VectorResult(ArrowRows):
 
     def batches(self) -> Iterator[pa.RecordBatch]:
         """The batches not yet fetched, as Arrow."""
-        return map(self._shown, self._unfetched())
+        return map(self._for_users, self._unfetched())
 
     def _unfetched(self) -> Iterator[pa.RecordBatch]:
         while self._pending:
@@ -138,33 +138,33 @@ class VectorResult(ArrowRows):
         self.close()
 
     def close(self) -> None:
-        """Ends the statement; its session serves others."""
+        """Ends the statement and releases its connection."""
         self._end()
 
     def fetchmany(self, size: int = 1) -> list[tuple[Any, ...]]:
         """The next rows, at most `size`; none at the end."""
-        found: list[tuple[Any, ...]] = []
-        while len(found) < size:
+        rows: list[tuple[Any, ...]] = []
+        while len(rows) < size:
             if self._at == len(self._rows):
                 batch = next(self._unfetched(), None)
                 if batch is None:
                     break
                 self._rows, self._at = self._rows_of(batch), 0
-            taken = self._rows[self._at:self._at + size - len(found)]
-            self._at += len(taken)
-            found += taken
-        return found
+            part = self._rows[self._at:self._at + size - len(rows)]
+            self._at += len(part)
+            rows += part
+        return rows
 
     def fetchall(self) -> list[tuple[Any, ...]]:
         """All rows not yet fetched."""
-        found = self._rows[self._at:]
+        rows = self._rows[self._at:]
         self._rows, self._at = [], 0
         for batch in self._unfetched():
-            found += self._rows_of(batch)
-        return found
+            rows += self._rows_of(batch)
+        return rows
 
     def parts(self, size: int, start: int = 0) -> Iterator[list[tuple[Any, ...]]]:
-        """All rows from `start` on, at most so many at a time; of a result that is not streamed each time."""
+        """All rows from `start` on, at most `size` at a time. A result that is not streamed can be read repeatedly."""
         return self._parts(self._unfetched() if self._all is None else self._all, size, start)
 
     @property
@@ -179,13 +179,13 @@ class VectorResult(ArrowRows):
     def arrow(self) -> pa.Table:
         """All rows as a table; of a streamed result those not yet fetched."""
         import pyarrow as pa
-        return pa.Table.from_batches(self._remaining(), self._shown_schema())
+        return pa.Table.from_batches(self._remaining(), self._user_schema())
 
     def _remaining(self) -> Iterator[pa.RecordBatch]:
-        return self.batches() if self._all is None else map(self._shown, self._all)
+        return self.batches() if self._all is None else map(self._for_users, self._all)
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """The same, batch by batch."""
         import pyarrow as pa
-        return pa.RecordBatchReader.from_batches(self._shown_schema(), self._remaining()).__arrow_c_stream__(
+        return pa.RecordBatchReader.from_batches(self._user_schema(), self._remaining()).__arrow_c_stream__(
             requested_schema)

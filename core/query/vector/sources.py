@@ -1,6 +1,6 @@
 """What the vector executor may scan: the transaction's own snapshot, its uncommitted writes included.
 
-    few rows               conditions and a key or an index say which: the row executor gets them
+    few rows               selected by a key or an index: the row executor fetches them
     other rows             as table_reading.py reads them: all, or those in a range of the primary key
     AS OF SYSTEM TIME      rows of an earlier moment
     a virtual table        made from the catalog
@@ -31,12 +31,13 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
     from phantomdb.core.query.fast.prepared import PreparedQueries
-    from phantomdb.core.query.vector.sessions import Stream
+    from phantomdb.core.query.vector.connections import Stream
 
 
 @dataclass(frozen=True, slots=True)
 class _Part:
-    """What conditions leave of a table. `rows`: the scan under them, for the row executor; None: they are no help."""
+    """The part of a table that conditions select. `rows`: a query for the row executor; None if no key or index
+    helps."""
 
     access: Access
     rows: plan.Query | None
@@ -52,18 +53,18 @@ class TransactionSource:
         self._check = (context.current().cancellation or Cancellation()).check
 
     def scan(self, node: plan.Scan | plan.VirtualTable, conditions: Sequence[plan.Expression]) -> pa.Table | Stream:
-        """The columns of the node in their order; see vector_sessions.Source."""
+        """The columns of the node in their order; see connections.TableProvider."""
         if isinstance(node, plan.VirtualTable):
             return self._virtual(node)
         rows = self.rows if node.as_of is None else self._past(node.as_of)
         if rows is not self.rows and rows.catalog.get(node.table) is None:
-            name = self.rows.catalog.table(node.table).name      # who asks by its id, as GraphQL does, knows it today
+            name = self.rows.catalog.table(node.table).name      # GraphQL refers to tables by today's id
             raise UndefinedTable(f'relation "{name}" did not exist at that moment', table=name)
         layout = rows.layout(node.table)
         part = self._part(node, layout, conditions) if conditions else None
         if part is not None and part.rows is not None and rows is self.rows and (
-                found := self._selected(part.rows)) is not None:
-            return found
+                table := self._selected(part.rows)) is not None:
+            return table
         key_range = None if part is None else self._range(part.access, layout)
         return read_scan(self.engine, rows, node, self._check, key_range, is_past=rows is not self.rows)
 
@@ -72,28 +73,28 @@ class TransactionSource:
         from phantomdb.core.catalog import virtual
         from phantomdb.core.query.vector.arrow_rows import table_of
         schema, _, name = node.name.rpartition(".")
-        found = virtual.find(schema, name)
-        assert found is not None
-        made = list(found.rows(virtual.VirtualContext(
+        table = virtual.find(schema, name)
+        assert table is not None
+        rows = list(table.rows(virtual.VirtualContext(
             self.rows.catalog, self.database, columns=partial(self.engine.fields.columns, rows=self.rows))))
         if not node.columns:
-            return table_of(["nothing"], [BYTES], [(b"",)] * len(made))
+            return table_of(["nothing"], [BYTES], [(b"",)] * len(rows))
         types = [item.column.type for item in node.columns]
-        return table_of([str(place) for place in range(len(types))], types,
-                        [tuple([row[item.stored] for item in node.columns]) for row in made])
+        return table_of([str(position) for position in range(len(types))], types,
+                        [tuple([row[item.stored] for item in node.columns]) for row in rows])
 
     def _past(self, as_of: plan.Expression) -> RowTransaction:
-        """The rows of an earlier moment, through a transaction that only reads and ends with its last reader."""
+        """The rows of an earlier moment, through a read-only transaction that ends with its last reader."""
         from phantomdb.core._ext.storage.transaction import TransactionCore
         from phantomdb.core.storage.timestamps import moment_of as database_moment
         timestamp = past_timestamp(self._value(as_of), self.rows.now, self.engine.store)
         reader: Any = _Past(TransactionCore(self.engine.store.engine, False, timestamp, 1 << 20))
-        moment = min(database_moment(timestamp), self.rows.now)          # by which rows had expired
+        moment = min(database_moment(timestamp), self.rows.now)          # decides which rows had expired
         return RowTransaction(reader, self.engine.tables.catalogs.as_of(timestamp), self.rows.layouts,
                               self.rows.sequences, lambda: moment)
 
     def _value(self, expression: plan.Expression) -> Any:
-        """Of one that depends on no row."""
+        """Evaluates an expression that depends on no row."""
         return compile_expression(expression, {}, EvaluationContext(self._parameters))(())
 
     # ---------------------------------------------------------------- parts
@@ -109,16 +110,16 @@ class TransactionSource:
         return self.prepared.derived(node, make)
 
     def _selected(self, query: plan.Query) -> pa.Table | None:
-        """The rows that a key or an index leads to; None: too many for that."""
+        """The rows that a key or an index selects; None if there are too many."""
         from phantomdb.core.query.vector.arrow_rows import table_of
         prepared = self.prepared.of(query, self.rows.catalog)
-        found = prepared.rows(self.rows.transaction.core, self._parameters, rows=self.rows, check=self._check)
-        if found is None:
+        selected = prepared.rows(self.rows.transaction.core, self._parameters, rows=self.rows, check=self._check)
+        if selected is None:
             return None
         if not query.columns:
-            return table_of(["nothing"], [BYTES], [(b"",)] * len(found))
-        return table_of([str(place) for place in range(len(query.columns))],
-                        [column.type for column in query.columns], found)
+            return table_of(["nothing"], [BYTES], [(b"",)] * len(selected))
+        return table_of([str(position) for position in range(len(query.columns))],
+                        [column.type for column in query.columns], selected)
 
     def _range(self, access: Access, layout: TableLayout) -> ByteRange | None:
         """The part of the primary key that has all rows of an access; None: all of it."""
@@ -128,7 +129,7 @@ class TransactionSource:
             equal = [self._value(expression) for expression in access.equal]
             low = None if access.low is None else self._value(access.low.expression)
             high = None if access.high is None else self._value(access.high.expression)
-        except QueryError:                                   # DuckDB raises it where it is reached, if it is
+        except QueryError:                                   # DuckDB raises it, if execution reaches it
             return None
         if high is ...:                                      # of LIKE: no bound
             return None
@@ -140,11 +141,12 @@ class TransactionSource:
 
 
 class _Past:
-    """As much of a transaction as reading takes."""
+    """The part of a transaction's interface that reading needs."""
 
     def __init__(self, core: Any) -> None:
         self.core = core
         self.snapshot_timestamp = core.snapshot_timestamp
+
 
 def past_timestamp(value: Any, now: datetime.datetime, store: LocalStore) -> int:
     """moment_of(), for reading. ClockWasAhead."""
@@ -155,7 +157,8 @@ def past_timestamp(value: Any, now: datetime.datetime, store: LocalStore) -> int
 
 
 def moment_of(value: Any, now: datetime.datetime) -> int:
-    """A commit timestamp from what AS OF SYSTEM TIME says: one, a moment, or a time ago ('-10s', an interval)."""
+    """The commit timestamp for an AS OF SYSTEM TIME value: a timestamp, a moment, or a time ago ('-10s', an
+    interval)."""
     from phantomdb.core.storage.timestamps import timestamp_of
     from phantomdb.core.query.values import casts
     from phantomdb.core.query.errors import InvalidParameterValue, QueryError

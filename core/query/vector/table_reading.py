@@ -4,8 +4,7 @@
     a table                what fits EAGER_BYTES is read at once
     a stream               all else is read while its reader asks for it, a batch at a time
 
-Rows are decoded by core/_ext/rows/arrow_reader without the GIL. What is read, or stands for it, counts as read: a
-transaction that also writes is validated against it.
+core/_ext/rows/arrow_reader decodes rows without the GIL. A read counts for validation even when the cache answers it.
 """
 from __future__ import annotations
 
@@ -22,7 +21,7 @@ from phantomdb.core.query.errors import NumericTooWide
 from phantomdb.core.query.values.field_values import field_reader
 from phantomdb.core.query.vector.casts import FREE_SCALE
 from phantomdb.core.query.vector.column_cache import CachedColumn, Fits
-from phantomdb.core.query.vector.sessions import Stream
+from phantomdb.core.query.vector.connections import Stream
 from phantomdb.core.tables.indexes import scan_index
 from phantomdb.core.tables.index_layout import ByteRange
 from phantomdb.core.tables.layout import TableLayout
@@ -38,19 +37,19 @@ DECIMAL_DIGITS = 38
 ID_BYTES = 4
 EAGER_BYTES = 8 << 20                # of a table, or a part of it, that is not kept
 
-Wanted = Sequence[tuple[plan.Source, Type]]  # stored columns and their types
+Projection = Sequence[tuple[plan.Source, Type]]  # stored columns and their types
 
 
 def read_scan(engine: QueryEngine, rows: RowTransaction, scan: plan.Scan, check: Callable[[], None],
               key_range: ByteRange | None = None, *, is_past: bool = False) -> pa.Table | Stream:
     """The columns of a scan in their order, of all rows or those in a `key_range`. `check` is called for each batch;
-    `is_past`: the rows are those of an earlier moment, and nothing of them is kept."""
+    `is_past`: the rows are those of an earlier moment, and are not cached."""
     layout = rows.layout(scan.table)
-    wanted = [(item.source, item.column.type) for item in scan.columns]
-    if not wanted:                                           # how many rows there are, all the same
+    projection = [(item.source, item.column.type) for item in scan.columns]
+    if not projection:                                       # one column is needed for the row count
         source = layout.table.primary_key[0] if not layout.has_hidden_key else plan.ROW_KEY
-        wanted = [(source, BYTES if source == plan.ROW_KEY else layout.table.column_by_id(source).type)]
-    reading = TableReading(layout, rows, wanted, key_range or layout.range(), check,
+        projection = [(source, BYTES if source == plan.ROW_KEY else layout.table.column_by_id(source).type)]
+    reading = TableReading(layout, rows, projection, key_range or layout.range(), check,
                            max(1, round(engine.figures.of(layout.table).row_count)))
     if is_past or rows.transaction.core.write_count or layout.expiry is not None:
         table = reading.table(_is_small)
@@ -64,8 +63,8 @@ def _cached_columns(engine: QueryEngine, reading: TableReading, is_part: bool) -
     rows.space.cover(*reading.range)
     keys = KeySpace(engine.store.engine, ROWS_PREFIX)
     start, stop = layout.range()
-    types = dict(reading.wanted)
-    columns = [CachedColumn(source, arrow_type(type_)) for source, type_ in reading.wanted]
+    types = dict(reading.projection)
+    columns = [CachedColumn(source, arrow_type(type_)) for source, type_ in reading.projection]
     snapshot = rows.transaction.snapshot_timestamp
 
     def is_unchanged(older: int, newer: int) -> bool:
@@ -74,7 +73,7 @@ def _cached_columns(engine: QueryEngine, reading: TableReading, is_part: bool) -
     def read(missing: Sequence[CachedColumn], fits: Fits) -> pa.Table | None:
         return reading.of([(column.source, types[column.source]) for column in missing]).table(fits)
 
-    if is_part:                                          # a small part is read by itself, to keep no large table
+    if is_part:                                          # a small range is read alone, to avoid caching a large table
         table = cache.find(layout.table.id, columns, snapshot, is_unchanged)
         if table is None:
             table = reading.table(_is_small)
@@ -85,19 +84,19 @@ def _cached_columns(engine: QueryEngine, reading: TableReading, is_part: bool) -
 
 
 class TableReading:
-    """Columns of a table between two keys, read as often as asked."""
+    """Columns of a table between two keys. They can be read any number of times."""
 
-    def __init__(self, layout: TableLayout, rows: RowTransaction, wanted: Wanted, range_: ByteRange,
+    def __init__(self, layout: TableLayout, rows: RowTransaction, projection: Projection, range_: ByteRange,
                  check: Callable[[], None], row_count: int) -> None:
-        self.layout, self.rows, self.wanted, self.range = layout, rows, wanted, range_
+        self.layout, self.rows, self.projection, self.range = layout, rows, projection, range_
         self._check, self._row_count = check, row_count
-        # of numerics without a declared one: DuckDB rounds to the smaller of two where it brings them together
+        # of numerics without a declared scale: DuckDB rounds to the smaller scale when it combines two
         self._scales: dict[plan.Source, int] = {}
         self._least_scale = FREE_SCALE
 
-    def of(self, wanted: Wanted) -> TableReading:
+    def of(self, projection: Projection) -> TableReading:
         """Other columns of all rows."""
-        return TableReading(self.layout, self.rows, wanted, self.layout.range(), self._check, self._row_count)
+        return TableReading(self.layout, self.rows, projection, self.layout.range(), self._check, self._row_count)
 
     def table(self, fits: Fits) -> pa.Table | None:
         """All of it; None: it does not fit."""
@@ -115,10 +114,10 @@ class TableReading:
                 continue
 
     def stream(self, at_end: Callable[[int], None] | None = None) -> Stream:
-        """A batch at a time, decoded when it is asked for. `at_end` is told how many bytes all had."""
-        free = [(source, type_) for source, type_ in self.wanted if _is_free(type_) or (
+        """A stream that decodes one batch at a time, on demand. `at_end` is called with the total bytes."""
+        free = [(source, type_) for source, type_ in self.projection if _is_free(type_) or (
             isinstance(source, plan.FieldSource) and type_.kind not in (Kind.ANY, Kind.JSON))]
-        if free:                                             # nothing can be read again once DuckDB has begun
+        if free:                                             # the scan cannot restart once DuckDB has begun
             first = TableReading(self.layout, self.rows, free, self.range, self._check, self._row_count)
             first.measure()
             self._scales, self._least_scale = first._scales, first._least_scale
@@ -133,7 +132,7 @@ class TableReading:
         return Stream(self._schema(), self._row_count, batches)
 
     def measure(self) -> None:
-        """Reads all of it, for the scales of numerics and to know that fields have their types."""
+        """Reads everything, to find the scales of numerics and to check the types of fields."""
         while True:
             try:
                 for _ in self._batches():
@@ -150,7 +149,7 @@ class TableReading:
 
     def _columns(self) -> list[ArrowColumn]:
         return [_arrow_column(self.layout, source, type_, self._scales.get(source, self._least_scale))
-                for source, type_ in self.wanted]
+                for source, type_ in self.projection]
 
     def _reader(self, columns: Sequence[ArrowColumn]) -> ArrowReader:
         return ArrowReader(self.rows.space.scan(*self.range), ID_BYTES, self.layout.keys.codec,
@@ -168,19 +167,19 @@ class TableReading:
                 record_batch = pa.record_batch(batch)
                 yield _without(record_batch, expired) if expired else record_batch
         except InvalidArgument:
-            asked = {source: column.needed_scale for (source, _), column in zip(self.wanted, columns, strict=True)
-                     if column.needed_scale > self._scales.get(source, self._least_scale)}
-            if not asked and self._least_scale:              # a value has many digits before the point
+            needed = {source: column.needed_scale for (source, _), column in zip(self.projection, columns, strict=True)
+                      if column.needed_scale > self._scales.get(source, self._least_scale)}
+            if not needed and self._least_scale:             # a value has many digits before the point
                 self._least_scale = 0
                 raise _OtherScale from None
-            if not asked or max(asked.values()) > DECIMAL_DIGITS:
+            if not needed or max(needed.values()) > DECIMAL_DIGITS:
                 raise NumericTooWide("a column has values that are infinite or NaN, or numerics of more than 38 "
                                      "digits, which this query does not support") from None
-            self._scales |= asked
+            self._scales |= needed
             raise _OtherScale from None
 
     def _expired(self) -> list[bytes]:
-        """Row keys of rows that are still in the table, and of which nobody is to know."""
+        """The row keys of expired rows that have not been removed yet."""
         if self.layout.expiry is None:
             return []
         return [row_key for index, (start, stop) in self.layout.expiry.expired(self.rows.now)
@@ -193,7 +192,7 @@ def _is_small(size: int) -> bool:
 
 
 def _without(batch: pa.RecordBatch, row_keys: Sequence[bytes]) -> pa.RecordBatch:
-    """The rows whose key, which is the last column, is none of these; without that column."""
+    """The rows whose key (the last column) is not in `row_keys`, without that column."""
     import pyarrow as pa
     import pyarrow.compute
     *others, last = range(batch.num_columns)

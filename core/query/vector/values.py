@@ -1,10 +1,10 @@
-"""Columns of Python values as Arrow, and back: arrow_values.py, with what whole columns allow.
+"""Converts whole columns between Python values and Arrow: arrow_values.py, plus fast paths.
 
     numeric(10,2)  decimal128(10, 2)                json, any     binary: a document as it is stored
     numeric        decimal128 of any scale          uuid          string
     interval       month_day_nano                   timestamptz   timestamp[us, UTC]
 
-What users get has JSON text in place of documents: shown_type() and shown().
+Users get JSON text in place of documents: user_type() and for_users().
 """
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ def arrow_type(type_: Type) -> pa.DataType:
 _MOMENTS = (Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
 
 
-def to_arrow(values: Sequence[Any], type_: Type, *, is_shown: bool = False) -> pa.Array:
-    """Python values of one type as a column. NumericTooWide: decimals that no 38 digits hold, infinite moments; users
-    get the last that there is."""
+def to_arrow(values: Sequence[Any], type_: Type, *, is_for_users: bool = False) -> pa.Array:
+    """Python values of one type as a column. NumericTooWide: decimals of more than 38 digits, or infinite timestamps;
+    `is_for_users` turns those into the most extreme finite ones instead."""
     import pyarrow as pa
-    if not is_shown and (type_.element or type_).kind in _MOMENTS and arrow_values.have_infinite(values):
+    if not is_for_users and (type_.element or type_).kind in _MOMENTS and arrow_values.have_infinite(values):
         raise NumericTooWide("infinity is not supported by this query: moments must be finite")
     if type_.kind is Kind.DECIMAL and type_.precision is None:
         return pa.array(values, _decimal_type([value for value in values if value is not None]))
@@ -46,8 +46,8 @@ def to_arrow(values: Sequence[Any], type_: Type, *, is_shown: bool = False) -> p
 
 
 def _decimal_type(values: Sequence[Any]) -> pa.DataType:
-    """One that holds all of them without loss, and has the digits after the point that other numerics have: DuckDB
-    rounds to the smaller scale of two."""
+    """A type that holds all values without loss, with at least the usual scale where possible: DuckDB rounds to the
+    smaller of two scales."""
     import pyarrow as pa
     sizes = [digits_of(value) for value in values]
     scale = max((scale for _, scale in sizes), default=0)
@@ -74,17 +74,17 @@ def to_python(column: pa.ChunkedArray | pa.Array, type_: Type) -> list[Any]:
 
 
 def with_few_digits(column: pa.Array) -> pa.Array:
-    """Numerics that have 16 digits after the point for DuckDB's sake, with as many as the column needs: 9.50, 12.25."""
+    """Reduces numerics from DuckDB's 16 digits after the point to as few as the column needs: 9.50, 12.25."""
     import pyarrow as pa
     is_list = pa.types.is_list(column.type)
-    given = column.type.value_type if is_list else column.type
-    if not pa.types.is_decimal(given) or given.scale < FREE_SCALE:
+    current = column.type.value_type if is_list else column.type
+    if not pa.types.is_decimal(current) or current.scale < FREE_SCALE:
         return column
     for scale in _FEW_DIGITS:
-        wanted = pa.decimal128(DECIMAL_DIGITS_MAX, scale)
+        reduced = pa.decimal128(DECIMAL_DIGITS_MAX, scale)
         try:
-            return column.cast(pa.list_(wanted) if is_list else wanted)
-        except pa.ArrowInvalid:                              # one of them has more
+            return column.cast(pa.list_(reduced) if is_list else reduced)
+        except pa.ArrowInvalid:                              # a value needs more digits
             continue
     return column
 
@@ -92,8 +92,8 @@ def with_few_digits(column: pa.Array) -> pa.Array:
 def _lists_of_rows(column: pa.ListArray, type_: Type) -> list[Any]:
     """Lists of structs as lists of tuples, column by column."""
     parts = column.flatten().flatten()
-    rows = list(zip(*[to_python(_as_declared(part, known), known)
-                      for part, known in zip(parts, type_.parts, strict=True)], strict=True))
+    rows = list(zip(*[to_python(_as_declared(part, part_type), part_type)
+                      for part, part_type in zip(parts, type_.parts, strict=True)], strict=True))
     start, lists = 0, []
     for size in column.value_lengths().to_pylist():
         lists.append(None if size is None else rows[start:start + size])
@@ -106,7 +106,7 @@ def _as_declared(column: pa.Array, type_: Type) -> pa.Array:
 
 
 def is_open(type_: Type) -> bool:
-    """The type in Arrow is the one that comes: a decimal without precision, or an array or row with one."""
+    """Whether the data decides the Arrow type: a row, a numeric without a precision, or an array of those."""
     if type_.kind is Kind.ROW:
         return True
     if type_.element is not None:
@@ -115,7 +115,7 @@ def is_open(type_: Type) -> bool:
 
 
 _FEW_DIGITS = (0, 1, 2, 3, 4, 6)
-# of array.array, for numbers as they lie in a buffer
+# the type codes of the array module, for reading numbers straight from a buffer
 _CODES = {(Kind.INT, 16): "h", (Kind.INT, 32): "i", (Kind.INT, 64): "q", (Kind.FLOAT, 32): "f", (Kind.FLOAT, 64): "d"}
 
 
@@ -123,21 +123,21 @@ def is_document(type_: Type) -> bool:
     return type_.kind in (Kind.JSON, Kind.ANY) if type_.element is None else is_document(type_.element)
 
 
-def shown_type(type_: Type) -> pa.DataType:
+def user_type(type_: Type) -> pa.DataType:
     """The type of a column that users get."""
     import pyarrow as pa
     if not is_document(type_):
         return arrow_type(type_)
-    return pa.string() if type_.element is None else pa.list_(shown_type(type_.element))
+    return pa.string() if type_.element is None else pa.list_(user_type(type_.element))
 
 
-def shown(column: pa.Array, type_: Type) -> pa.Array:
+def for_users(column: pa.Array, type_: Type) -> pa.Array:
     """A column with documents as JSON text."""
     import pyarrow as pa
     if not is_document(type_):
         return column
     if type_.element is not None:
-        return pa.ListArray.from_arrays(column.offsets, shown(column.values, type_.element),
+        return pa.ListArray.from_arrays(column.offsets, for_users(column.values, type_.element),
                                         mask=column.is_null() if column.null_count else None)
     return pa.array([None if data is None else write_json(read_document(data)) for data in column.to_pylist()],
                     pa.string())

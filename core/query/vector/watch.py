@@ -1,6 +1,6 @@
-"""What makes DuckDB stop: a statement that is cancelled, or whose time is over.
+"""Stops DuckDB when a statement is cancelled or times out.
 
-    Cancellation --callback--> Watchdog: one thread, which interrupts the session
+    Cancellation --callback--> Watchdog: one thread, which interrupts the connection
     deadline ----------------^           of a Watch until its statement has ended
 
 An interrupt that comes before DuckDB has begun is lost, so it is repeated.
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
     from phantomdb.core.query.vector.functions import StatementFunctions
-    from phantomdb.core.query.vector.sessions import Session
+    from phantomdb.core.query.vector.connections import DuckConnection
 
 INTERRUPT_INTERVAL_S = 0.05
 
@@ -29,10 +29,10 @@ INTERRUPT_INTERVAL_S = 0.05
 class Watch:
     """A running statement, and what is to be closed when it ends."""
 
-    def __init__(self, session: Session, cancellation: Cancellation) -> None:
-        self.session, self.cancellation = session, cancellation
+    def __init__(self, connection: DuckConnection, cancellation: Cancellation) -> None:
+        self.connection, self.cancellation = connection, cancellation
         self.is_running = True
-        self.is_closing = False                              # with the database
+        self.is_closing = False                              # the database is closing
         self.reader: pa.RecordBatchReader | None = None
         self.functions: StatementFunctions | None = None
         self._lock = threading.Lock()                        # interrupt() only while the statement is running
@@ -45,7 +45,7 @@ class Watch:
     def interrupt(self) -> None:
         with self._lock:
             if self.is_running:
-                self.session.cursor.interrupt()
+                self.connection.cursor.interrupt()
 
     def end(self) -> None:
         with self._lock:
@@ -61,8 +61,8 @@ class Watch:
 
 
 class Calls:
-    """Those that may be in DuckDB, or load it, at the moment. Python must not end before they have: a thread that is
-    stopped inside C++ takes the process down. `is_forked`: this is a child of the process whose DuckDB it is."""
+    """The calls that may be inside DuckDB, or importing it. Python must not exit before they end: a thread that is
+    stopped inside C++ takes the process down. `is_forked`: this process is a child of the one that owns DuckDB."""
 
     def __init__(self) -> None:
         self._running: set[object] = set()
@@ -91,7 +91,7 @@ class Watchdog:
 
     def __init__(self) -> None:
         self._condition = threading.Condition()
-        self._queue: list[tuple[float, int, Watch]] = []     # when to look, a number to tell equals apart, whom
+        self._queue: list[tuple[float, int, Watch]] = []     # (due time, tiebreaker, watch)
         self._numbers = 0
         self._thread: threading.Thread | None = None
         self._is_closed = False
@@ -102,7 +102,7 @@ class Watchdog:
             self._wake(watch, watch.cancellation.deadline)
 
     def remove(self, watch: Watch) -> None:
-        """An ended statement stays in the queue until its time; so that it is short, old ones go now and then."""
+        """An ended statement stays in the queue until it is due, so the queue is purged when it gets long."""
         if len(self._queue) > 1000:
             with self._condition:
                 self._queue = [entry for entry in self._queue if entry[2].is_running]

@@ -4,9 +4,9 @@
     moment of the session           (zone, timestamp)   -> microseconds since 1970 at which a clock in it shows that
     local clock in a zone, moment in a zone             the same; the zone is written as in AT TIME ZONE
 
-The rules are those of functions/zones.py. A zone keeps one offset for months, so the offset is asked for at both ends
-of each day that occurs, and where the two differ of each quarter of an hour; what is left is asked for row by row. (No
-zone goes to another offset and back within a day.)
+The rules are those of functions/zones.py. A zone keeps one offset for months, so the offset is looked up at both ends
+of each day that occurs; where the two differ, of each quarter of an hour; and for the rest row by row. (No zone changes
+its offset and changes back within a day.)
 """
 from __future__ import annotations
 
@@ -49,9 +49,9 @@ def run(name: str, zone_names: pa.ChunkedArray, moments: pa.ChunkedArray) -> pa.
     for zone_name in pc.unique(zone_names).to_pylist():
         if zone_name is None:
             continue
-        places = np.flatnonzero(pc.fill_null(pc.equal(zone_names, zone_name), False).to_numpy() & ~is_null)
-        if len(places):                  # a name beside NULLs only is not looked at
-            values[places] = _changed(values[places], _change(name, find(zone_name)), _STEPS)
+        rows = np.flatnonzero(pc.fill_null(pc.equal(zone_names, zone_name), False).to_numpy() & ~is_null)
+        if len(rows):                    # a zone that occurs only with NULLs is not looked up
+            values[rows] = _changed(values[rows], _change(name, find(zone_name)), _STEPS)
     return pa.array(values, pa.int64(), mask=is_null)
 
 
@@ -63,14 +63,14 @@ def _changed(values: np.ndarray[Any, Any], change: _Change, steps: tuple[int, ..
         except OverflowError:
             raise DatetimeOutOfRange("timestamp out of range") from None
     step, *smaller = steps
-    numbers, places = np.unique(values // step, return_inverse=True)
+    numbers, periods = np.unique(values // step, return_inverse=True)
     offsets, is_plain = np.zeros(len(numbers), np.int64), np.zeros(len(numbers), bool)
-    for place, number in enumerate(numbers.tolist()):
+    for period, number in enumerate(numbers.tolist()):
         offset = _offset(number * step, change)
         if offset is not None and offset == _offset((number + 1) * step, change):
-            offsets[place], is_plain[place] = offset, True
-    changed: np.ndarray[Any, Any] = values + offsets[places]
-    others = np.flatnonzero(~is_plain[places])
+            offsets[period], is_plain[period] = offset, True
+    changed: np.ndarray[Any, Any] = values + offsets[periods]
+    others = np.flatnonzero(~is_plain[periods])
     if len(others):
         changed[others] = _changed(values[others], change, tuple(smaller))
     return changed

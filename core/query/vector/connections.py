@@ -1,12 +1,12 @@
-"""Connections to DuckDB, and what a statement puts in front of it.
+"""Connections to DuckDB, and the tables that a statement binds to one.
 
-    Session     one connection, for one statement at a time: slots scan_0, scan_1, ... and prepared statements
-    Slot        a table for DuckDB, another one in each statement
-    Stream      a table that is made while DuckDB reads it
+    DuckConnection   runs one statement at a time; it has slots scan_0, scan_1, ... and prepared statements
+    Slot             a table registered with DuckDB, whose data each statement replaces
+    Stream           a table that is produced while DuckDB reads it
 
-Registering a table costs half a millisecond, a slot that stays registered nothing. A slot tells DuckDB its number of
-rows, by which joins are ordered. A text that comes a second time is prepared: binding and planning are most of a small
-statement. What was prepared stays good, because a slot of the same columns may hold other rows.
+Registering a table costs half a millisecond; a slot that stays registered costs nothing. A slot tells DuckDB its row
+count, by which joins are ordered. A text that comes a second time is prepared, because binding and planning are most of
+a small statement's time. A prepared statement stays valid while the slots have the same columns.
 """
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
 BATCH_ROWS = 122_880                 # of a result; DuckDB's own row group
-STREAM_ROWS = 8_192                  # of one that is streamed: some batches of it are in memory, of rows of any width
-PREPARED_TEXTS = 100                 # of a session
-SMALL_ROWS = 10_000                  # of a result: what is prepared gives its rows all at once
+STREAM_ROWS = 8_192                  # of a streamed result: several batches are in memory, and rows may be wide
+PREPARED_TEXTS = 100                 # for each connection
+SMALL_ROWS = 10_000                  # only smaller results are prepared, since those come all at once
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,19 +39,19 @@ class Stream:
     open: Callable[[], Iterable[pa.RecordBatch]]
 
 
-class Source(Protocol):
+class TableProvider(Protocol):
     """The tables as a statement sees them: its snapshot, with its own writes."""
 
     def scan(self, scan: Scan | VirtualTable, conditions: Sequence[Expression]) -> pa.Table | Stream:
-        """The columns of the scan in their order (names do not matter), of the types vector_values.arrow_type says; a
-        scan without columns has one of any type, for its number of rows. Rows for which one of `conditions` is not true
-        may be left out. A stream is read by threads of DuckDB, by one at a time."""
+        """The columns of the scan in their order (names do not matter), typed as by vector_values.arrow_type. A scan
+        without columns gets one of any type, for its row count. Rows that fail one of `conditions` may be left out. A
+        stream is read by DuckDB's threads, one at a time."""
 
 
 # -------------------------------------------------------------------- slots
 
 def _slot_class() -> type[Any]:
-    """A class DuckDB asks for a number of rows; without it there is none, and joins may come in a worse order."""
+    """A slot class that DuckDB asks for its row count. Without ArrowScanSource, joins may get a worse order."""
     try:
         from duckdb._sources import ArrowScanSource
     except ImportError:
@@ -60,15 +60,15 @@ def _slot_class() -> type[Any]:
 
 
 class _Slot:
-    schema_is_stable = False             # of DuckDB's class: it may not keep what it was told once
+    schema_is_stable = False             # for ArrowScanSource: DuckDB must not cache the schema
     one_shot = False
 
     def __init__(self) -> None:
-        self.obj = None                  # of DuckDB's class as well
+        self.obj = None                  # for ArrowScanSource, too
         self.clear()
 
     def clear(self) -> None:
-        """Stands for nothing."""
+        """Drops the data."""
         self._data: pa.Table | Stream | None = None
         self._check: Callable[[], None] | None = None
         self.failure: Exception | None = None
@@ -102,7 +102,7 @@ class _Slot:
         return pa.RecordBatchReader.from_batches(data.schema, self._batches(data)).__arrow_c_stream__(requested_schema)
 
     def _batches(self, data: Stream) -> Iterator[pa.RecordBatch]:
-        """DuckDB tells no more of an error than its text: the error itself is kept here."""
+        """DuckDB passes on only an error's text, so the error itself is kept here."""
         try:
             for batch in data.open():
                 if self._check is not None:
@@ -121,8 +121,8 @@ def _named(data: pa.Table | Stream, names: list[str]) -> pa.Table | Stream:
     return Stream(schema, data.row_count, lambda: (batch.rename_columns(names) for batch in data.open()))
 
 
-def _given_rows(table: InputTable) -> pa.Table:
-    """Rows computed where the text was printed."""
+def _computed_rows(table: InputTable) -> pa.Table:
+    """The rows that were computed while the text was printed."""
     import pyarrow as pa
     values: Iterable[Sequence[Any]] = zip(*table.rows, strict=True) if table.rows else [()] * len(table.columns)
     return pa.Table.from_arrays([vector_values.to_arrow(column_values, column.type)
@@ -130,10 +130,10 @@ def _given_rows(table: InputTable) -> pa.Table:
                                 [f"c{column.id}" for column in table.columns] or ["x"])
 
 
-# -------------------------------------------------------------------- sessions
+# -------------------------------------------------------------------- connections
 
-class Session:
-    """A connection. `cursor` is for `interrupt` from other threads."""
+class DuckConnection:
+    """A connection to DuckDB. Other threads use `cursor` to interrupt it."""
 
     def __init__(self, cursor: duckdb.DuckDBPyConnection, functions: VectorFunctions) -> None:
         self.cursor, self.functions = cursor, functions
@@ -142,12 +142,12 @@ class Session:
         self._prepared: OrderedDict[Any, str | None] = OrderedDict()      # None: seen once, with a small result
         self._numbers = 0
 
-    def bind(self, tables: Sequence[InputTable], source: Source, check: Callable[[], None]) -> None:
-        """Puts the tables of a statement into the slots. Raises what `source` and `check` raise."""
+    def bind(self, tables: Sequence[InputTable], provider: TableProvider, check: Callable[[], None]) -> None:
+        """Puts the tables of a statement into the slots. Raises what `provider` and `check` raise."""
         for position, table in enumerate(tables):
             check()
-            data = _given_rows(table) if table.node is None else _named(
-                source.scan(table.node, table.conditions), [f"c{column.id}" for column in table.columns] or ["x"])
+            data = _computed_rows(table) if table.node is None else _named(
+                provider.scan(table.node, table.conditions), [f"c{column.id}" for column in table.columns] or ["x"])
             if position == len(self.slots):
                 self.slots.append(self._slot_class())
                 self.cursor.register(table.name, self.slots[position])
@@ -170,7 +170,7 @@ class Session:
         return self._submit(f"EXECUTE {name}", None)
 
     def learn(self, sql: str, parameters: Sequence[Any], row_count: int) -> None:
-        """After a text has run, with the slots as they were: the next time it is prepared, if that pays."""
+        """Call it after a text has run, before the slots change: the next run is prepared, if that pays off."""
         if parameters or row_count > SMALL_ROWS:
             return
         self._prepared.setdefault(self._key(sql), None)
@@ -180,13 +180,13 @@ class Session:
                 self.cursor.execute(f"DEALLOCATE {name}").fetchall()
 
     def _key(self, sql: str) -> Any:
-        """A prepared text is good for tables of these columns, and of about these sizes, by which it was planned."""
+        """A prepared text is valid for tables with these columns and roughly the sizes for which it was planned."""
         return sql, *((slot._data.schema, (slot.rows() or 0).bit_length() // 2)
                       for slot in self.slots if slot._data is not None)
 
     def _submit(self, sql: str, parameters: list[Any] | None, batch_rows: int = BATCH_ROWS) -> pa.RecordBatchReader:
-        """`_submit` is what DuckDB's own relations run with; it is no public name, but the way through a relation
-        binds the text three times, and takes a third longer for a small statement."""
+        """`_submit` is the private method that DuckDB's relations use. The public way through a relation binds the text
+        three times, and takes a third longer for a small statement."""
         submit = getattr(self.cursor, "_submit", None)
         if submit is not None:
             return submit(sql, parameters, "stream", batch_rows).arrow_reader()
@@ -196,7 +196,7 @@ class Session:
         return next((slot.failure for slot in self.slots if slot.failure is not None), None)
 
     def clear(self) -> None:
-        """Lets go of the data of the last statement."""
+        """Releases the data of the last statement."""
         for slot in self.slots:
             slot.clear()
 
