@@ -544,7 +544,7 @@ def test_arrow_streams_and_files_are_read(database: phantomdb.Database, tmp_path
         assert database.sql(f"COPY t FROM '{path}' (FORMAT arrow)").row_count == 2
         assert rows(database) == [(1, "x", None), (2, None, None)]
         database.sql("DELETE FROM t")
-    with pytest.raises(e.BadFileFormat, match="no Arrow file"):
+    with pytest.raises(e.BadFileFormat, match="not a valid Arrow file"):
         database.sql(f"COPY t FROM '{write(tmp_path, 'a,b')}' (FORMAT arrow)")
 
 

@@ -20,7 +20,7 @@ import phantomdb
 from phantomdb.core.query.errors import AmbiguousFile, BadFileFormat, CharacterNotInRepertoire, UndefinedColumn
 from phantomdb.core.query.transfer.column_names import names_of_columns
 from phantomdb.core.query.transfer.importing import FileGuess
-from phantomdb.core.query.transfer.source import Form, Source, opened_source
+from phantomdb.core.query.transfer.source import Form, SourceFile, opened_source
 
 DAY = datetime.date(2024, 3, 5)
 
@@ -28,7 +28,7 @@ DAY = datetime.date(2024, 3, 5)
 class Read:
     """A file, after it was looked at."""
 
-    def __init__(self, source: Source) -> None:
+    def __init__(self, source: SourceFile) -> None:
         self.types = [str(type_) for type_ in source.look()]
         self.names, self.notes = source.names, " ".join(source.notes)
         self.rows = [row for batch in source.batches() for row in zip(*(
@@ -101,9 +101,9 @@ def test_what_was_guessed_is_said(tmp_path: Path) -> None:
                         ("a,b\nx,1.5 kg\ny,2 kg\n", "a number with its unit"),
                         ("id   name\n1    Ada\n", "no separator was found"), ("joined\n44270\n", "as 44270, and"),
                         ("id,at\n1,45322.4375\n", "as 45322.4375, and no dates"),
-                        ("id,t\n1,30:00.1\n", "read as no date"), ("ean\n4.00638E+12\n", "last digits are lost"),
+                        ("id,t\n1,30:00.1\n", "read as a date"), ("ean\n4.00638E+12\n", "last digits are lost"),
                         ("apple\npear\nplum\n", '"apple", is taken for the name'),
-                        ("a,b\nx,15 mars 2024\ny,1 avril 2024\n", "read as no date"),
+                        ("a,b\nx,15 mars 2024\ny,1 avril 2024\n", "read as a date"),
                         ("a,b\nx,1\ny,2\nTotal,3\n", 'line 4 has "Total"'),
                         ("a,b\n1,2\n2,2\nsoon,3\n", 'though most of it looks otherwise: line 4 has "soon"')):
         assert words in read(tmp_path, data).notes
@@ -290,7 +290,7 @@ def test_workbooks_of_programs(tmp_path: Path) -> None:
     (b"SQLite format 3\0", "SQLite"), (b"PGDMP\x01", "pg_restore"), (b"<!DOCTYPE html><table>", "web page"),
     (b"%PDF-1.4", "PDF"), (gzip.compress(b"a,b" * 99, mtime=0)[:-20], "damaged"),
     (b"\x1f\x8b\x08\x00broken", "damaged"), (b"PK\x03\x04broken", "damaged"),
-    (b"ORC" + bytes(50), "no text"), (b"\x89PNG\r\n\x1a\n" + bytes(range(32)), "no text"),
+    (b"ORC" + bytes(50), "neither text"), (b"\x89PNG\r\n\x1a\n" + bytes(range(32)), "neither text"),
 ])
 def test_other_files_are_named(tmp_path: Path, data: bytes, message: str) -> None:
     with pytest.raises(BadFileFormat, match=message):

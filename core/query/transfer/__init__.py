@@ -1,1 +1,1 @@
-"""Files into tables, tables and queries into files."""
+"""Import of files into tables, and export of tables and queries to files."""

@@ -1,10 +1,10 @@
-"""Files as batches of rows for a load, where it is said how they are written: COPY. source.py finds that out.
+"""Reads a file of a stated format as batches of rows, for COPY. source.py detects formats that are not stated.
 
 Bounded memory: a file is read in blocks of a few MiB. Text and CSV give columns of text, read by pyarrow.
 
-Two things more than PostgreSQL: a last field that is empty and one too many is passed over (`1|a|` for two columns),
-because the files of TPC-H end each line with the delimiter; and in a CSV file of more than one column empty lines are
-passed over (and not counted in messages).
+Two things go beyond PostgreSQL. An extra empty field at the end of a line is ignored (`1|a|` for two columns), because
+the files of TPC-H end each line with the delimiter. In a CSV file of more than one column, empty lines are skipped (and
+not counted in messages).
 """
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from phantomdb.core.query.transfer.values import Batch
 
 def batches_of(path: str, form: FileFormat, names: Sequence[str], is_named: bool, report: Report | None = None
                ) -> tuple[Sequence[str], Iterator[Batch]]:
-    """(columns, rows) of a file. Text and CSV go by position, the others by name: of those only the columns that are
-    there, unless `is_named`. `report` is told how many bytes were read. BadFileFormat, CharacterNotInRepertoire,
-    UndefinedColumn."""
+    """(columns, rows) of a file. Text and CSV are matched by position, other formats by name: these return only the
+    columns that the file has, unless `is_named`. `report` is called with the bytes read so far. BadFileFormat,
+    CharacterNotInRepertoire, UndefinedColumn."""
     if form.kind == "text":
         from phantomdb.core.query.transfer.text_files import TextFile
         return names, TextFile(path, form, names).batches(report)

@@ -1,4 +1,4 @@
-"""Names of columns out of files: never empty, never twice, never longer than a name may be."""
+"""Turns a file's field names into column names: non-empty, unique, and within the length limit."""
 from __future__ import annotations
 
 import unicodedata
@@ -8,14 +8,14 @@ from phantomdb.core.catalog.names import MAX_NAME_BYTES
 
 
 def unique_names(names: Sequence[str]) -> list[str]:
-    """id, id, id as id, id_1, id_2."""
-    taken, unique = set(names), []
+    """id, id, id become id, id_1, id_2."""
+    used, unique = set(names), []
     seen: set[str] = set()
     for name in names:
         if name in seen:
-            number = next(number for number in range(1, len(names) + 1) if f"{name}_{number}" not in taken)
+            number = next(number for number in range(1, len(names) + 1) if f"{name}_{number}" not in used)
             name = f"{name}_{number}"
-            taken.add(name)
+            used.add(name)
         seen.add(name)
         unique.append(name)
     return unique
@@ -23,8 +23,8 @@ def unique_names(names: Sequence[str]) -> list[str]:
 
 def names_of_columns(fields: Sequence[str]) -> list[str]:
     """For a new table: in lower case, as SQL reads names without quotes."""
-    names = [unicodedata.normalize("NFC", " ".join(field.split())).lower() or f"column{place}"
-             for place, field in enumerate(fields, 1)]
+    names = [unicodedata.normalize("NFC", " ".join(field.split())).lower() or f"column{position}"
+             for position, field in enumerate(fields, 1)]
     shorter = [_cut(name, MAX_NAME_BYTES) for name in names]
     unique = unique_names(shorter)
     return [name if len(name.encode()) <= MAX_NAME_BYTES else _cut(before, MAX_NAME_BYTES - 4) + name[len(before):]

@@ -8,7 +8,7 @@ from functools import partial
 from typing import IO, TYPE_CHECKING
 
 from phantomdb.core.query.errors import BadFileFormat, UndefinedColumn
-from phantomdb.core.query.transfer.files import BATCH_ROWS, Report, opened, place_of
+from phantomdb.core.query.transfer.files import BATCH_ROWS, Report, location_of, opened
 from phantomdb.core.query.transfer.values import Batch
 
 if TYPE_CHECKING:
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     Read = Callable[[Sequence[str]], Iterator[pa.RecordBatch]]
 
-_MADE_UP = re.compile(r"__index_level_\d+__")
+_PANDAS_INDEX = re.compile(r"__index_level_\d+__")
 
 
 def batches(path: str, kind: str, names: Sequence[str], is_named: bool, report: Report | None = None
@@ -25,11 +25,11 @@ def batches(path: str, kind: str, names: Sequence[str], is_named: bool, report: 
     try:
         schema, read = _opened(file, kind)
         fields = columns_of(schema)
-        if not is_named:                                     # they go exactly or in lower case
-            places = {name if name in names else name.lower(): name for name in fields}
+        if not is_named:                                     # names match exactly or in lower case
+            field_by_column = {name if name in names else name.lower(): name for name in fields}
         else:
-            places = {name: name for name in names}
-        for name, field in places.items():
+            field_by_column = {name: name for name in names}
+        for name, field in field_by_column.items():
             if field not in fields or name not in names:
                 where = "the file has no column" if field not in fields else "the file has another column,"
                 raise UndefinedColumn(f'{where} "{field}"', column=field)
@@ -37,20 +37,20 @@ def batches(path: str, kind: str, names: Sequence[str], is_named: bool, report: 
         file.close()
         raise
 
-    def made() -> Iterator[Batch]:
+    def read_batches() -> Iterator[Batch]:
         done = 0
         with file:
-            waiting = iter(read(list(places.values())))
-            while (batch := _next(waiting, done)) is not None:
-                columns = [batch.column(field) for field in places.values()]
-                yield Batch(list(places), columns, batch.num_rows, partial(place_of, "row", done + 1))
+            pending = iter(read(list(field_by_column.values())))
+            while (batch := _next(pending, done)) is not None:
+                columns = [batch.column(field) for field in field_by_column.values()]
+                yield Batch(list(field_by_column), columns, batch.num_rows, partial(location_of, "row", done + 1))
                 done += batch.num_rows
 
-    return list(places), made()
+    return list(field_by_column), read_batches()
 
 
 def _next(batches: Iterator[pa.RecordBatch], done: int) -> pa.RecordBatch | None:
-    """None: there is none. BadFileFormat."""
+    """None at the end of the file. BadFileFormat."""
     import pyarrow as pa
     try:
         return next(batches, None)
@@ -59,29 +59,29 @@ def _next(batches: Iterator[pa.RecordBatch], done: int) -> pa.RecordBatch | None
 
 
 def schema_of(path: str, kind: str) -> pa.Schema:
-    """Of a Parquet or Arrow file. BadFileFormat."""
+    """The schema of a Parquet or Arrow file. BadFileFormat."""
     with opened(path) as file:
         return _opened(file, kind)[0]
 
 
 def columns_of(schema: pa.Schema) -> list[str]:
-    """Without the row numbers that pandas makes up for a frame of which rows were taken."""
+    """The column names, without the row numbers that pandas adds to a filtered frame."""
     import pyarrow as pa
-    return [name for name in schema.names if not _MADE_UP.fullmatch(name) or not _has_unnamed_index(schema, name)
+    return [name for name in schema.names if not _PANDAS_INDEX.fullmatch(name) or not _has_unnamed_index(schema, name)
             or not pa.types.is_integer(schema.field(name).type)]
 
 
 def _has_unnamed_index(schema: pa.Schema, name: str) -> bool:
-    noted = json.loads((schema.metadata or {}).get(b"pandas", b"{}"))
-    return name in noted.get("index_columns", ()) and not any(
-        column.get("field_name") == name and column.get("name") for column in noted.get("columns", ()))
+    metadata = json.loads((schema.metadata or {}).get(b"pandas", b"{}"))
+    return name in metadata.get("index_columns", ()) and not any(
+        column.get("field_name") == name and column.get("name") for column in metadata.get("columns", ()))
 
 
 def _with_range(schema: pa.Schema, read: Read) -> tuple[pa.Schema, Read]:
-    """With the index of a frame of which pandas has noted only where it begins: that of rows with the keys 1, 2, 3."""
+    """Adds a named RangeIndex as a column: pandas stores only its start and step."""
     import pyarrow as pa
-    noted = json.loads((schema.metadata or {}).get(b"pandas", b"{}")).get("index_columns", ())
-    index = next((one for one in noted if isinstance(one, dict) and one.get("name")), None)
+    metadata = json.loads((schema.metadata or {}).get(b"pandas", b"{}")).get("index_columns", ())
+    index = next((one for one in metadata if isinstance(one, dict) and one.get("name")), None)
     if index is None or index["name"] in schema.names:
         return schema, read
     name, start, step = index["name"], index["start"], index["step"]
@@ -113,4 +113,4 @@ def _opened(file: IO[bytes], kind: str
         stream = pa.ipc.open_stream(file)
         return stream.schema, lambda _names: iter(stream)
     except (pa.ArrowInvalid, OSError) as error:
-        raise BadFileFormat(f"this is no {kind.capitalize()} file: {error}") from None
+        raise BadFileFormat(f"this is not a valid {kind.capitalize()} file: {error}") from None

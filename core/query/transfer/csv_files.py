@@ -2,8 +2,8 @@
 
     file --> UTF-8 --> blocks of whole records (csv_records.pyx) --> pyarrow --> columns of text
 
-pyarrow gets each block by itself. Given the file, it loses a line break of a cell where its own blocks meet, takes all
-that follows an open quote for one cell, and knows no cell larger than a block.
+pyarrow gets one block at a time. If it reads the file itself, it loses a line break inside a cell at its own block
+boundaries, takes everything after an unclosed quote for one cell, and rejects cells larger than a block.
 """
 from __future__ import annotations
 
@@ -36,10 +36,10 @@ class _Blocks:
         self._plain = PlainCells(self._delimiter, self._quote[0], form.has_escapes, form.is_padded) if (
             form.has_escapes or form.is_padded) else None
         self._left = form.end                    # bytes that may be read; None: all
-        self._above = form.first_line - 1        # lines still to be passed over
+        self._above = form.first_line - 1        # lines still to be skipped
         self._is_at_start = True
-        self._next_quote = 0                     # in the file: there is one behind this place
-        self.line = form.first_line              # of the first record that is left
+        self._next_quote = 0                     # a file offset before which a quote is known to come
+        self.line = form.first_line              # of the first unread record
 
     def _read(self, size: int) -> bytes:
         """Empty at the end of the file."""
@@ -93,11 +93,11 @@ class _Blocks:
             yield data
 
     def _has_quote_ahead(self) -> bool:
-        """A cell that goes on and on: before it is gathered in memory, whether it can end at all."""
-        place = self._file.tell()
-        if place >= self._next_quote:
+        """Whether an open quote can be closed at all. It is checked before a very long cell is gathered in memory."""
+        offset = self._file.tell()
+        if offset >= self._next_quote:
             with opened(self._path) as file:
-                file.seek(place)
+                file.seek(offset)
                 while self._quote not in (data := file.read(BLOCK_BYTES)):
                     if not data:
                         return False
@@ -106,8 +106,8 @@ class _Blocks:
 
     def _refuse(self, data: bytes, quote: int) -> NoReturn:
         line = self.line + count_lines(data[:quote])
-        raise BadFileFormat(f"line {line}: a quoted cell begins here, and the quote is never closed. One that is part "
-                            "of the text is doubled, in quotes")
+        raise BadFileFormat(f"line {line}: a quoted cell begins here, and the quote is never closed. To put a quote "
+                            "into a cell, double it and quote the cell")
 
 
 def count_lines(data: bytes) -> int:
@@ -130,7 +130,7 @@ def first_record(path: str, form: FileFormat) -> list[str]:
 
 
 def _table(block: bytes, form: FileFormat, names: Sequence[str] | None) -> pa.Table:
-    """`names` None: those of the first record. ArrowInvalid."""
+    """If `names` is None, the first record has them. ArrowInvalid."""
     import pyarrow as pa
     from pyarrow import csv
     return csv.read_csv(
@@ -153,7 +153,7 @@ class _Lines:
 
     def of(self, row: int) -> int:
         if self._lines is None:
-            self._lines = array("q", self._found())
+            self._lines = array("q", self._first_lines())
         return self._lines[min(row, len(self._lines) - 1)]
 
     def _records(self) -> Iterator[bytes]:
@@ -164,7 +164,7 @@ class _Lines:
             yield bytes(rest[:end])
             rest = rest[end:]
 
-    def _found(self) -> Iterator[int]:
+    def _first_lines(self) -> Iterator[int]:
         line = self._first
         for record in self._records():
             if self._has_empty or record.strip(b"\r\n"):
@@ -175,85 +175,85 @@ class _Lines:
         return f"line {self.of(row)}"
 
     def are_empty(self) -> list[bool]:
-        """Of each row whether it has nothing but separators."""
+        """For each row, whether it has nothing but separators."""
         marks = f"{self._form.delimiter}\r\n ".encode()
         return [not record.strip(marks) for record in self._records() if self._has_empty or record.strip(b"\r\n")]
 
     def without_blank(self) -> bytes:
-        """The block with nothing in lines that have nothing but blanks: no row of one cell, but an empty line."""
+        """The block with whitespace-only lines emptied, so that they are not read as rows of one cell."""
         return b"".join(record if record.strip() else record.lstrip(b" \t") for record in self._records())
 
 
 def batches(path: str, form: FileFormat, names: Sequence[str], report: Report | None = None,
             dropped: Callable[[int], None] | None = None) -> Iterator[Batch]:
-    """`dropped` is told how many rows without any value were passed over. BadFileFormat, CharacterNotInRepertoire."""
+    """`dropped` is called with the number of empty rows skipped. BadFileFormat, CharacterNotInRepertoire."""
     first = first_record(path, form)
     if not first or not names:
         return
-    if len(names) != len(first) + 1 or not form.drops_empty:           # R gives the first column, of row names, no name
+    if len(names) != len(first) + 1 or not form.drops_empty:           # R has no heading for its row names
         right_width(first, names, form.first_line)
     if form.has_header and form.matches_header:
         match_header(first[:len(names)], names)
-    cells = [str(place) for place in range(max(len(first), len(names)))]
+    cells = [str(position) for position in range(max(len(first), len(names)))]
     with opened(path, report=report) as file:
         blocks = _Blocks(file, path, form)
-        is_header_there = form.has_header
+        is_header_pending = form.has_header
         for block in blocks:
             line = blocks.line
-            if is_header_there:
+            if is_header_pending:
                 end = records_end(block, ord(form.delimiter), ord(form.quote), True)[0] or len(block)
                 line += count_lines(block[:end])
-                block, is_header_there = block[end:], False
+                block, is_header_pending = block[end:], False
             if block and (len(cells) == 1 or block.strip(b"\r\n")):
                 yield from _batch(block, line, form, names, cells, dropped)
 
 
 def _batch(block: bytes, line: int, form: FileFormat, names: Sequence[str], cells: Sequence[str],
            dropped: Callable[[int], None] | None) -> Iterator[Batch]:
-    """`cells`: one for each that the rows have, which may be one more than there are names."""
+    """`cells`: a name for each cell of a row; there may be one more than `names`."""
     import pyarrow as pa
     import pyarrow.compute as pc
     lines = _Lines(block, line, form, has_empty=len(cells) == 1)
     try:
         table = _table(block, form, cells)
     except pa.ArrowInvalid as error:
-        mended = lines.without_blank() if form.drops_empty else block
-        if mended == block:
+        repaired = lines.without_blank() if form.drops_empty else block
+        if repaired == block:
             raise _explained(str(error), lines, names) from None
-        yield from _batch(mended, line, form, names, cells, dropped)
+        yield from _batch(repaired, line, form, names, cells, dropped)
         return
     columns = [column.combine_chunks() for column in table.columns]
     if len(columns) > len(names):
-        is_there = pc.not_equal(columns.pop().fill_null(""), "")
-        if (row := pc.index(is_there, True).as_py()) >= 0:
+        has_extra = pc.not_equal(columns.pop().fill_null(""), "")
+        if (row := pc.index(has_extra, True).as_py()) >= 0:
             raise BadFileFormat(f"{lines.name(row)}: extra data after last expected column")
-    place, count = lines.name, table.num_rows
+    locate, count = lines.name, table.num_rows
     if form.drops_empty and all(column.null_count for column in columns):
         is_empty = reduce(pc.and_, [column.is_null() for column in columns])
-        if b"\\N" in block:                                  # which is a value that says that there is none
+        if b"\\N" in block:                                  # a row of explicit NULLs is not empty
             is_empty = pa.array(lines.are_empty())
         if len(rows := pc.indices_nonzero(pc.invert(is_empty))) < count:
             if dropped is not None:
                 dropped(count - len(rows))
             columns, count = [column.take(rows) for column in columns], len(rows)
-            place = partial(_place_among, lines, rows)
+            locate = partial(_locate_among, lines, rows)
     if count:
-        yield Batch(names, columns, count, place)
+        yield Batch(names, columns, count, locate)
 
 
-def _place_among(lines: _Lines, rows: pa.Array, row: int) -> str:
+def _locate_among(lines: _Lines, rows: pa.Array, row: int) -> str:
     return lines.name(rows[row].as_py())
 
 
 def _explained(text: str, lines: _Lines, names: Sequence[str]) -> BadFileFormat | CharacterNotInRepertoire:
-    """An error of pyarrow."""
+    """Our error for the message of a pyarrow error."""
     row = re.search(r"Row #(\d+)", text)
-    place = lines.name(int(row[1]) - 1 if row else 0)
+    location = lines.name(int(row[1]) - 1 if row else 0)
     if "utf8" in text.lower() or "utf-8" in text.lower():
-        return CharacterNotInRepertoire(f"{place}: invalid byte sequence for encoding UTF8")
+        return CharacterNotInRepertoire(f"{location}: invalid byte sequence for encoding UTF8")
     if width := re.search(r"Expected (\d+) columns, got (\d+)", text):
         expected, count = map(int, width.groups())
         what = f'missing data for column "{names[count]}"' if count < len(names) else (
             "extra data after last expected column")
-        return BadFileFormat(f"{place}: {what} ({count} cells, and {expected} in the first line)")
-    return BadFileFormat(f"{place}: {text.splitlines()[0]}")
+        return BadFileFormat(f"{location}: {what} ({count} cells, and {expected} in the first line)")
+    return BadFileFormat(f"{location}: {text.splitlines()[0]}")

@@ -1,14 +1,14 @@
-"""Types discovered in data that says nothing of them: the narrowest one that all values of a column have.
+"""Infers the types of untyped data: for each column, the narrowest type that fits all its values.
 
     text    1, -20         smallest of integer, bigint, numeric          2024-05-01            date
             1.5, 1e+09     double precision where it keeps all digits,   2024-05-01 12:00      timestamp
                            else numeric                                  2024-05-01T12:00Z     timestamp with time zone
             true, f        boolean                                       12:30, uuids          time, uuid
-    JSON    numbers and truth as they are; texts only as moments and uuids; objects and lists are jsonb
+    JSON    numbers and booleans as they are; strings only as dates, times and uuids; objects and lists are jsonb
 
-All values are looked at, not a sample: what comes late in a file would refuse the load. 007 is text, or its zeros would
-be lost. Texts may also be spelled as spellings.py has it; which spelling is meant is decided by readings.py, which sees
-all columns.
+All values are examined, not a sample, because a misfit late in the file would fail the load. 007 is text, or its zeros
+would be lost. Values may also use the spellings of spellings.py; readings.py, which sees all columns, chooses among
+them.
 """
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ from phantomdb.core.values import (
 if TYPE_CHECKING:
     import pyarrow as pa
 
-DOUBLE_DIGITS = 15                       # kept by double precision, whatever they are
-NUMERIC_DIGITS = 38                      # more are rather a text of digits; queries over whole tables take no more
+DOUBLE_DIGITS = 15                       # significant digits that double precision always keeps
+NUMERIC_DIGITS = 38                      # longer numbers stay text: the vector executor supports no more
 SHOWN_CHARACTERS = 40
-SAMPLE_ROWS = 100                        # of a batch, looked at first: most tests end there
-LIKELY_ROWS = 1000                       # looked at to see whether a column of text was meant to be one
+SAMPLE_ROWS = 100                        # of a batch, tested first: most tests fail there
+LIKELY_ROWS = 1000                       # examined to see whether a text column was meant to have another type
 _DAY, _CLOCK = r"\d{4}-\d{2}-\d{2}", r"([01]?\d|2[0-3]):[0-5]\d(:[0-5]\d(\.\d{1,6})?)?"
 _ZONE = r"(Z|z|[+-](0\d|1[0-4])(:?[0-5]\d)?)"
 _INTEGER = r"^-?(0|[1-9]\d{0,17})$"
@@ -40,92 +40,93 @@ _MOMENTS = {DATE: f"^{_DAY}$", TIMESTAMP: f"^{_DAY}([ Tt]{_CLOCK})?$", TIMESTAMP
             TIME: f"^{_CLOCK}$", UUID_TYPE: "^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$"}
 _INT_MAX = (1 << 31) - 1
 
-# What programs write where there is no value. In a column of text it may be one.
-NOTHING = ("", "NA", "N/A", "n/a", "na", "#N/A", "<NA>", "NULL", "null", "Null", "(null)", "\\N", "None", "none", "nil",
-           "NaT", "NaN", "nan", "-", "--", "?", ".", "..", ":", "n.a.",
-           "#DIV/0!", "#REF!", "#VALUE!", "#NAME?", "#NUM!", "#NULL!", "#NV", "#BEZUG!", "#WERT!", "#ZAHL!", "#VALEUR!",
-           "#NOM?", "#NOMBRE!", "#N/D", "#\u00a1VALOR!", "#\u00a1REF!")
+# What programs write for a missing value. In a text column these may be real values.
+NULL_WORDS = (
+    "", "NA", "N/A", "n/a", "na", "#N/A", "<NA>", "NULL", "null", "Null", "(null)", "\\N", "None", "none", "nil",
+    "NaT", "NaN", "nan", "-", "--", "?", ".", "..", ":", "n.a.",
+    "#DIV/0!", "#REF!", "#VALUE!", "#NAME?", "#NUM!", "#NULL!", "#NV", "#BEZUG!", "#WERT!", "#ZAHL!", "#VALEUR!",
+    "#NOM?", "#NOMBRE!", "#N/D", "#\u00a1VALOR!", "#\u00a1REF!")
 
 
-NOT_A_NUMBER = ("NaN", "nan")            # beside whole numbers no value, beside others one of double precision
+NOT_A_NUMBER = ("NaN", "nan")            # NULL among integers, a double precision value among other numbers
 
 
 class Example(NamedTuple):
-    """A value that decided something, and where it stands."""
+    """A value that decided something, and its location in the file."""
 
     text: str
-    place: str
+    location: str
 
     def __str__(self) -> str:
-        return f'{self.place} has "{self.text[:SHOWN_CHARACTERS]}"'
+        return f'{self.location} has "{self.text[:SHOWN_CHARACTERS]}"'
 
 
 def discover(names: Sequence[str], batches: Iterable[Batch]) -> list[Type]:
     """The types of columns of text (Arrow), or of values of JSON (lists), in plain spelling. A column without values is
     text."""
-    return [column.plain_type() for column in looked_at(names, batches)]
+    return [column.plain_type() for column in examine(names, batches)]
 
 
-def looked_at(names: Sequence[str], batches: Iterable[Batch]) -> list[Column]:
+def examine(names: Sequence[str], batches: Iterable[Batch]) -> list[Column]:
     columns = [Column() for _ in names]
     for batch in batches:
         for column, data in zip(columns, batch.columns, strict=True):
-            column.add(data, batch.place)
+            column.add(data, batch.locate)
     return columns
 
 
 class Column:
-    """What the values of one column may be: their types in plain spelling, and the other spellings all of them have."""
+    """The candidates for one column: the types that fit in plain spelling, and other spellings that fit all values."""
 
-    def __init__(self, words: Sequence[str] = NOTHING) -> None:
-        """`words`: those that may mean that there is no value."""
-        self.known_words = words
+    def __init__(self, words: Sequence[str] = NULL_WORDS) -> None:
+        """`words`: those that may stand for NULL."""
+        self.null_words = words
         self.possible: list[Type] | None = None              # in plain spelling, narrowest first; None: no value yet
-        self.ways: dict[Spelling, list[Type]] = {spelling: list(_NUMBERS if spelling in NUMBERS else _DATED)
-                                                 for spelling in (*NUMBERS, *DATES)}
-        self.nothing: dict[str, Example] = {}                # words for no value
-        self.differing: dict[str, Example] = {}              # by option: the first text that two spellings read
-        self.misfit: Example | None = None                   # because of it a column of numbers or dates is text
-        self.only_words: Example | None = None               # there is nothing but words for no value
+        self.spellings: dict[Spelling, list[Type]] = {spelling: list(_NUMBERS if spelling in NUMBERS else _DATED)
+                                                      for spelling in (*NUMBERS, *DATES)}
+        self.nulls: dict[str, Example] = {}                  # the words for NULL that occur
+        self.differing: dict[str, Example] = {}  # by option: the first text that two spellings read differently
+        self.misfit: Example | None = None  # the value that turns a column of numbers or dates into text
+        self.only_words: Example | None = None               # set if the column has only words for NULL
         self.letters: set[str] = set()                       # of a column that may be boolean
         self.quoted: Example | None = None                   # JSON: numbers in quotes are text
-        self.day: Example | None = None                      # days that nothing reads are text
+        self.day: Example | None = None                      # dates that cannot be parsed are text
         self.unit: Example | None = None                     # numbers with units are text
-        self.start = ""                                      # the first value, of a column of numbers as a text
+        self.start = ""                                      # the first value, as text
         self.tests = _TESTS
 
-    def add(self, data: Any, place: Callable[[int], str]) -> None:
+    def add(self, data: Any, locate: Callable[[int], str]) -> None:
         if not self.start:
             value = next((value for value in data if value is not None), "") if isinstance(data, list) else (
                 next(iter(data.drop_null().slice(0, 1).to_pylist()), ""))
             self.start = str(value)[:SHOWN_CHARACTERS]
         if not isinstance(data, list):
-            if self.possible != [TEXT] or self.ways:
-                self.add_texts(data, place)
+            if self.possible != [TEXT] or self.spellings:
+                self.add_texts(data, locate)
             return
         if self.tests is _TESTS:
-            self.tests, self.ways = _JSON_TESTS, {spelling: list(_DATED) for spelling in DATES}
+            self.tests, self.spellings = _JSON_TESTS, {spelling: list(_DATED) for spelling in DATES}
         texts = texts_of(data)
         if texts.null_count < len(texts):
-            self.add_texts(texts, place)
-        for found in {_class_of(value) for value in data if value is not None and value.__class__ is not str}:
-            self.possible, self.ways = [type_ for type_ in self.known() if type_ in found], {}
+            self.add_texts(texts, locate)
+        for fitting in {_class_of(value) for value in data if value is not None and value.__class__ is not str}:
+            self.possible, self.spellings = [type_ for type_ in self.candidates() if type_ in fitting], {}
 
-    def add_texts(self, data: pa.Array, place: Callable[[int], str]) -> None:
-        """Takes away the types and spellings that some of the texts do not have."""
+    def add_texts(self, data: pa.Array, locate: Callable[[int], str]) -> None:
+        """Removes the types and spellings that do not fit all of these texts."""
         values = data.drop_null()
         if not len(values):
             return
-        if not self.nothing and not self.is_whole_but_nan(values) and self.fit(values, data, place):
+        if not self.nulls and not self.is_whole_but_nan(values) and self.fit(values, data, locate):
             return
-        rest = without_nothing(values, self.known_words)
+        rest = without_nulls(values, self.null_words)
         if len(values) and not len(rest):
-            self.only_words = self.only_words or first(data, values[0].as_py(), place)
-            self.note_nothing(values, data, place)
-        elif (self.nothing or len(rest) < len(values)) and self.fit(rest, data, place):
-            self.note_nothing(values, data, place)
+            self.only_words = self.only_words or first(data, values[0].as_py(), locate)
+            self.note_nulls(values, data, locate)
+        elif (self.nulls or len(rest) < len(values)) and self.fit(rest, data, locate):
+            self.note_nulls(values, data, locate)
         else:
-            self.end(rest, data, place)
+            self.end(rest, data, locate)
 
     def is_whole_but_nan(self, values: pa.Array) -> bool:
         import pyarrow as pa
@@ -133,24 +134,24 @@ class Column:
         if (self.possible is not None and INT not in self.possible and BIGINT not in self.possible) or not pc.any(
                 pc.is_in(values, pa.array(NOT_A_NUMBER, pa.string()))).as_py():
             return False
-        numbers = without_nothing(values, NOT_A_NUMBER)
+        numbers = without_nulls(values, NOT_A_NUMBER)
         return 0 < len(numbers) < len(values) and bool(_fitting(numbers, _WHOLE, _TESTS))
 
-    def note_nothing(self, values: pa.Array, data: pa.Array, place: Callable[[int], str]) -> None:
-        for word in set(values.unique().to_pylist()) & set(self.known_words) - self.nothing.keys():
-            self.nothing[word] = first(data, word, place)
+    def note_nulls(self, values: pa.Array, data: pa.Array, locate: Callable[[int], str]) -> None:
+        for word in set(values.unique().to_pylist()) & set(self.null_words) - self.nulls.keys():
+            self.nulls[word] = first(data, word, locate)
 
-    def fit(self, values: pa.Array, data: pa.Array, place: Callable[[int], str]) -> bool:
-        """Whether the texts are anything but text. If not, nothing is changed."""
-        fitting = _fitting(values, self.known(), self.tests)
+    def fit(self, values: pa.Array, data: pa.Array, locate: Callable[[int], str]) -> bool:
+        """Whether a type other than text fits the texts. If not, nothing is changed."""
+        fitting = _fitting(values, self.candidates(), self.tests)
         is_whole = INT in fitting or BIGINT in fitting
-        ways, differing = {}, dict(self.differing)
+        spellings, differing = {}, dict(self.differing)
         distinct: list[str] = []
-        others: dict[str, Any] = {}                          # by option: what the spelling before reads
-        for spelling, types in self.ways.items():
+        others: dict[str, Any] = {}                          # by option: how the previous spelling reads the texts
+        for spelling, types in self.spellings.items():
             implied = [type_ for type_ in types if type_ in fitting]
-            if implied and (is_whole or spelling is not COMMA):          # so it is read in plain spelling, too
-                ways[spelling] = implied
+            if implied and (is_whole or spelling is not COMMA):          # it then fits without being tested
+                spellings[spelling] = implied
                 continue
             if any(spelling.read(text) is None for text in values.slice(0, SAMPLE_ROWS).to_pylist()):
                 continue
@@ -158,42 +159,43 @@ class Column:
             read = {text: spelling.read(text) for text in distinct}
             if None in read.values():
                 continue
-            if found := _fitting(_array(read.values()), types, _TESTS):
-                ways[spelling] = found
+            if spelled_types := _fitting(_array(read.values()), types, _TESTS):
+                spellings[spelling] = spelled_types
                 plain = read if TEXT in fitting[:1] else dict(zip(distinct, distinct, strict=True))
                 other = others.setdefault(spelling.option, plain)
                 text = next((text for text in distinct if other[text] != read[text]), None)
                 if text is not None and spelling.option not in differing:
-                    differing[spelling.option] = first(data, text, place)
-        if not ways and TEXT in fitting[:1]:
+                    differing[spelling.option] = first(data, text, locate)
+        if not spellings and TEXT in fitting[:1]:
             return False
         if BOOL in fitting:
             self.letters |= set(values.unique().to_pylist())
-        self.possible, self.ways, self.differing = fitting, ways, differing
+        self.possible, self.spellings, self.differing = fitting, spellings, differing
         return True
 
-    def end(self, values: pa.Array, data: pa.Array, place: Callable[[int], str]) -> None:
-        """It is text. Where most values are numbers or moments, the first that is none is remembered."""
-        known = [type_ for type_ in self.possible or () if type_ not in (TEXT, JSON)]
-        if known:
-            self.misfit = first(data, _first_unlike(values, known), place)
+    def end(self, values: pa.Array, data: pa.Array, locate: Callable[[int], str]) -> None:
+        """Settles on text. If most values are numbers or dates, the first exception is recorded."""
+        types = [type_ for type_ in self.possible or () if type_ not in (TEXT, JSON)]
+        if types:
+            self.misfit = first(data, _first_unlike(values, types), locate)
         else:
             sample = values.slice(0, LIKELY_ROWS).to_pylist()
-            for spelling in self.ways:
+            for spelling in self.spellings:
                 if 2 * sum(spelling.read(text) is not None for text in sample) > len(sample) or self.possible:
                     text = next((text for text in values.to_pylist() if spelling.read(text) is None), None)
-                    self.misfit = None if text is None else first(data, text, place)
+                    self.misfit = None if text is None else first(data, text, locate)
                     break
             if 2 * sum(map(has_unit, sample)) > len(sample):
-                self.unit = first(data, next(filter(has_unit, sample)), place)
+                self.unit = first(data, next(filter(has_unit, sample)), locate)
             if self.misfit is None and 2 * sum(map(looks_like_day, sample)) > len(sample):
-                self.day = first(data, next(filter(looks_like_day, sample)), place)
+                self.day = first(data, next(filter(looks_like_day, sample)), locate)
             if self.tests is _JSON_TESTS and all(POINT.read(text) is not None for text in sample):
-                self.quoted = first(data, sample[0], place)
-        self.possible = [TEXT] if self.tests is _TESTS else [type_ for type_ in self.known() if type_ in (TEXT, JSON)]
-        self.ways, self.nothing = {}, {}
+                self.quoted = first(data, sample[0], locate)
+        self.possible = [TEXT] if self.tests is _TESTS else [
+            type_ for type_ in self.candidates() if type_ in (TEXT, JSON)]
+        self.spellings, self.nulls = {}, {}
 
-    def known(self) -> list[Type]:
+    def candidates(self) -> list[Type]:
         return [*_TESTS, JSON] if self.possible is None else self.possible
 
     def plain_type(self) -> Type:
@@ -201,28 +203,28 @@ class Column:
 
 
 def texts_of(values: Sequence[Any]) -> pa.Array:
-    """The texts among values of JSON, each in its place."""
+    """The strings among JSON values, with NULL in place of the others."""
     return _array([value if value.__class__ is str else None for value in values])
 
 
 def _first_unlike(values: pa.Array, types: Sequence[Type]) -> str:
-    """The first text that has none of the types, or not the one of those before it."""
-    low, high = 0, len(values)                               # so many fit; so many do not
+    """The first text that fits none of the types that fit the texts before it."""
+    low, high = 0, len(values)                               # the first `low` texts fit, the first `high` do not
     while high - low > 1:
         middle = (low + high) // 2
         low, high = (middle, high) if _fitting(values.slice(0, middle), types, _TESTS) else (low, middle)
     return str(values[low].as_py())
 
 
-def without_nothing(values: pa.Array, words: Sequence[str] = NOTHING) -> pa.Array:
+def without_nulls(values: pa.Array, words: Sequence[str] = NULL_WORDS) -> pa.Array:
     import pyarrow as pa
     import pyarrow.compute as pc
     return values.filter(pc.invert(pc.is_in(values, pa.array(words, pa.string()))))
 
 
-def first(data: pa.Array, text: str, place: Callable[[int], str]) -> Example:
+def first(data: pa.Array, text: str, locate: Callable[[int], str]) -> Example:
     import pyarrow.compute as pc
-    return Example(text, place(pc.index(data, text).as_py()))
+    return Example(text, locate(pc.index(data, text).as_py()))
 
 
 def _array(texts: Iterable[str | None]) -> pa.Array:
@@ -231,7 +233,7 @@ def _array(texts: Iterable[str | None]) -> pa.Array:
 
 
 def _fitting(values: pa.Array, types: Sequence[Type], tests: dict[Type, Callable[[pa.Array], bool]]) -> list[Type]:
-    """Those types that all texts have. A sample goes first; what holds a narrower one holds them, too."""
+    """The types that fit all texts. A sample is tested first; if a type fits, the wider ones need no test."""
     sample = values.slice(0, SAMPLE_ROWS)
     fitting: list[Type] = []
     for type_ in types:
@@ -242,7 +244,7 @@ def _fitting(values: pa.Array, types: Sequence[Type], tests: dict[Type, Callable
 
 
 def _class_of(value: Any) -> tuple[Type, ...]:
-    """The types that hold a value of JSON that is no text."""
+    """The types that can hold a JSON value other than a string."""
     if value.__class__ is bool:
         return (BOOL, JSON)
     if value.__class__ is int:
@@ -320,6 +322,6 @@ _TESTS: dict[Type, Callable[[Any], bool]] = {
     UUID_TYPE: _matches(_MOMENTS[UUID_TYPE]), TEXT: lambda _values: True,
 }
 _JSON_TESTS = {DOUBLE: _matches("^-?Infinity$")} | {type_: _TESTS[type_] for type_ in (*_MOMENTS, TEXT)} | {
-    JSON: _TESTS[TEXT]}                                      # which has no infinite numbers
+    JSON: _TESTS[TEXT]}                                      # JSON has no infinite numbers
 _WHOLE, _NUMBERS, _DATED = (INT, BIGINT), (INT, BIGINT, DOUBLE, NUMERIC), (DATE, TIMESTAMP, TIMESTAMPTZ)
 _WIDER = {INT: (BIGINT, DOUBLE, NUMERIC), DOUBLE: (NUMERIC,), DATE: (TIMESTAMP,)}

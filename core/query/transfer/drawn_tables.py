@@ -1,11 +1,11 @@
-"""Tables as shells print them and as Markdown has them: lines around the cells, or a line of dashes under the names.
+"""Tables as shells print them and as Markdown writes them: with borders, or with dashes under the header.
 
      id | name        | id | name |      +----+------+      ┌────┬──────┐      id  name
     ----+------       |----|:-----|      | id | name |      │ id │ name │      --  ----
       1 | Ann         | 1  | Ann  |      +----+------+      ├────┼──────┤       1  Ann
     (1 row)
 
-They become cells between |, as a CSV file may have them.
+They are converted to CSV with | as the delimiter.
 """
 from __future__ import annotations
 
@@ -15,21 +15,21 @@ import io
 import re
 from collections.abc import Callable, Sequence
 
-HEAD_LINES = 10                          # in which the names stand
+HEAD_LINES = 10                          # the header must be within these
 _RULE = re.compile(r"[ |+:=\-\u2500-\u257f]*[=\-\u2500-\u257f]{2}[ |+:=\-\u2500-\u257f]*| *\|( *:?-+:? *\|)+ *")
-_BESIDE = re.compile(r"[|+\u2502-\u257f]")                   # what a rule has where columns meet
+_BESIDE = re.compile(r"[|+\u2502-\u257f]")                   # what a rule has between columns
 _DASHES = re.compile(r"-+")
 _ESCAPED = re.compile(r"\\([!-/:-@\[-`{-~])")
 
 
 def as_cells(text: str) -> str | None:
-    """The table in a text; None: there is none of this kind."""
+    """The table in a text, as CSV; None if it has no drawn table."""
     lines = text.splitlines()
-    top = next((place for place, line in enumerate(lines[:HEAD_LINES]) if place and _RULE.fullmatch(line)
-                and not _RULE.fullmatch(lines[place - 1]) and lines[place - 1].strip()), None)
+    top = next((index for index, line in enumerate(lines[:HEAD_LINES]) if index and _RULE.fullmatch(line)
+                and not _RULE.fullmatch(lines[index - 1]) and lines[index - 1].strip()), None)
     if top is None:
         return None
-    cut = _cut_by_marks(lines, top) if _BESIDE.search(lines[top]) else _cut_by_places(lines[top])
+    cut = _cut_by_marks(lines, top) if _BESIDE.search(lines[top]) else _cut_by_offsets(lines[top])
     names = None if cut is None else cut(lines[top - 1])
     if cut is None or names is None or len(names) < 2:
         return None
@@ -38,7 +38,7 @@ def as_cells(text: str) -> str | None:
         if _RULE.fullmatch(line):
             continue
         cells = cut(line)
-        if cells is None:                                    # the number of rows
+        if cells is None:                                    # the footer with the row count
             break
         rows.append(cells)
     target = io.StringIO()
@@ -65,11 +65,11 @@ def _cut_by_marks(lines: Sequence[str], top: int) -> Cut | None:
     return cut
 
 
-def _cut_by_places(rule: str) -> Cut:
-    places = [found.start() for found in _DASHES.finditer(rule)]
+def _cut_by_offsets(rule: str) -> Cut:
+    starts = [dashes.start() for dashes in _DASHES.finditer(rule)]
 
     def cut(line: str) -> list[str] | None:
         if not line.strip():
             return None
-        return [line[start:end].strip() for start, end in zip(places, [*places[1:], None], strict=True)]
+        return [line[start:end].strip() for start, end in zip(starts, [*starts[1:], None], strict=True)]
     return cut

@@ -1,7 +1,7 @@
-"""Which encoding text without a mark is in, if it is not UTF-8.
+"""Guesses the encoding of text that has no byte order mark and is not UTF-8.
 
-charset-normalizer tells scripts apart, such as Greek and Chinese. A few words of Latin or Cyrillic letters it takes for
-anything. There the encoding is taken that leaves the words most like words, Windows' own first.
+charset-normalizer tells scripts apart, such as Greek and Chinese, but is unreliable on a few Latin or Cyrillic words.
+For those we choose the encoding that gives the most plausible words, preferring the Windows code pages.
 """
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ _FOREIGN = re.compile(r"[\x80-\U0010ffff]+")
 _UNLIKELY = re.compile("|".join((
     rf"(?<={_LETTERS})[^\w\s\x21-\x7e\u2019\xad\xb7](?={_LETTERS})",                # a sign within a word, ...
     rf"[\xa1-\xa9\xac\xae\xaf\xb1-\xb4\xb6\xb8-\xbf\u2020-\u2030](?={_LETTERS})(?<![\xa1\xbf\xa3\xa7\xa9])",
-    rf"(?<={_LETTERS})[\xa1-\xa8\xab\xac\xaf\xb1\xb4-\xb8\xbb-\xbf]",              # before one, behind one
+    rf"(?<={_LETTERS})[\xa1-\xa8\xab\xac\xaf\xb1\xb4-\xb8\xbb-\xbf]",              # ... before or after one
     r"(?<=[a-z])[\xc0-\xde\u0152\u0160\u0178\u017d]",                              # a capital within a word
     r"(?<=[A-Z])[\xc0-\xde\u0152\u0160\u0178\u017d](?=[a-z])",
-    r"\xa4|[\x80-\x9f\u02d8-\u02dd]")))                                            # signs of no use
+    r"\xa4|[\x80-\x9f\u02d8-\u02dd]")))                                            # signs that real text lacks
 # Words of Cyrillic letters, with capitals at their beginnings or everywhere.
 _RUSSIAN = re.compile(r"(?:[\x00-\x7f\xab\xbb\u2013\u2014\u2116]|(?<![\u0401-\u045f])"
                       r"(?:[\u0401-\u042f]?[\u0430-\u045f]+|[\u0401-\u042f]+)(?![\u0401-\u045f]))*")

@@ -1,7 +1,7 @@
 """Rows to a file: text and CSV as PostgreSQL writes them, JSON lines, Parquet, Arrow.
 
-The file appears whole: it is written beside its place under another name, and then renamed. Rows are asked for some at
-a time, so there may be more than memory holds.
+The file appears atomically: it is written under another name in the same folder, and then renamed. Rows are fetched in
+batches, so the result may be larger than memory.
 """
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
 BATCH_ROWS = 1000
-PACKED = {".gz": "gzip", ".bz2": "bz2", ".xz": "lzma"}       # modules that write what such names say
+PACKED = {".gz": "gzip", ".bz2": "bz2", ".xz": "lzma"}       # the compression module for each suffix
 Report = Callable[[int], None]       # rows so far
 
 
 def export(result: RowStream, path: str, form: FileFormat, report: Report | None = None) -> int:
-    """How many rows there were. `report` is told from time to time how many there are so far. StorageError,
+    """Returns the number of rows. `report` is called from time to time with the rows written so far. StorageError,
     FeatureNotSupported, CharacterNotInRepertoire."""
     with appearing(path) as file:
         return write(result, file, form, report)
@@ -41,7 +41,7 @@ def export(result: RowStream, path: str, form: FileFormat, report: Report | None
 
 @contextmanager
 def appearing(path: str) -> Iterator[IO[bytes]]:
-    """A file to write. One that is there stays as it is until the new one is whole. StorageError."""
+    """A file to write to. An existing file is replaced only when the new one is complete. StorageError."""
     if os.path.exists(path) and (not os.path.isfile(path) or os.path.abspath(path).startswith("/dev/")):
         with opened(path, "wb") as file:                         # a pipe, a device, standard output
             yield file
@@ -64,7 +64,7 @@ def appearing(path: str) -> Iterator[IO[bytes]]:
 
 
 def packing(path: str, file: IO[bytes]) -> AbstractContextManager[IO[bytes]]:
-    """Into `file`, compressed if its name says so."""
+    """Wraps `file` in a compressor if the suffix of `path` names one."""
     packer = PACKED.get(os.path.splitext(path)[1].lower())
     if packer is None:
         return nullcontext(file)
@@ -73,7 +73,7 @@ def packing(path: str, file: IO[bytes]) -> AbstractContextManager[IO[bytes]]:
 
 
 def write(result: RowStream, file: IO[bytes], form: FileFormat, report: Report | None = None) -> int:
-    """The same into an open file. What the file raises; FeatureNotSupported, CharacterNotInRepertoire."""
+    """As export(), into an open file. Raises what the file raises; FeatureNotSupported, CharacterNotInRepertoire."""
     try:
         return _WRITERS[form.kind](result, file, form, report or _ignore)
     except UnicodeEncodeError:
@@ -118,7 +118,8 @@ def _write_text(result: RowStream, file: IO[bytes], form: FileFormat, report: Re
     return count
 
 
-# An apostrophe before it is shown, but nothing is computed; a number is one in any case.
+# Spreadsheets would evaluate these as formulas. A leading apostrophe is visible but prevents that. Negative numbers are
+# exempt.
 _FORMULA = re.compile(r"[=+@\t\r]|-(?!\d+(\.\d+)?(e[+-]?\d+)?$)", re.ASCII | re.IGNORECASE)
 
 
@@ -148,7 +149,7 @@ def _write_csv(result: RowStream, file: IO[bytes], form: FileFormat, report: Rep
 def _write_json_lines(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
     plain = {Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.JSON, Kind.ANY, Kind.TEXT, Kind.ARRAY}
     writers = [write_json if type_.kind in plain else partial(_json_text, type_) for type_ in result.types]
-    names = [write_json(name) for name in unique_names(result.names)]      # most readers keep the last of equal ones
+    names = [write_json(name) for name in unique_names(result.names)]      # most readers keep only the last duplicate
     count = 0
     for rows in _batches(result, report):
         fields = ([f"{name}:{'null' if value is None else write(value)}"

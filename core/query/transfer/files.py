@@ -1,4 +1,4 @@
-"""Files and what is said of their format: what all formats share."""
+"""What all file formats share: the description of a format, and helpers to open files and check rows."""
 from __future__ import annotations
 
 import codecs
@@ -22,25 +22,25 @@ Report = Callable[[int], None]       # bytes so far
 class FileFormat:
     """How a file is written; the defaults of `delimiter` and `null` depend on the kind."""
 
-    kind: str = "text"                   # text, csv, jsonl, parquet, arrow; only written: arrow stream
+    kind: str = "text"                   # text, csv, jsonl, parquet, arrow; for writing also: arrow stream
     delimiter: str = "\t"
     null: str = "\\N"
     quote: str = '"'
     has_header: bool = False
     matches_header: bool = False         # the names of the header must be those of the columns
     encoding: str = "utf-8"
-    has_escapes: bool = False            # csv: a backslash stands before quotes in a cell
-    is_padded: bool = False              # blanks around cells are not meant
-    first_line: int = 1                  # what stands above is passed over
-    end: int | None = None               # so many bytes are read; notes stand below
+    has_escapes: bool = False            # csv: quotes inside a cell are escaped with a backslash
+    is_padded: bool = False              # blanks around cells are padding
+    first_line: int = 1                  # the lines above it are skipped
+    end: int | None = None               # the bytes to read, if notes follow the table
     other_null: str = ""                 # another word for NULL
-    quotes_all: bool = False             # also what has no value
-    drops_empty: bool = False            # rows without any value are passed over
-    is_for_people: bool = False          # csv, only written: in a spreadsheet texts stay texts
+    quotes_all: bool = False             # every cell is quoted, NULLs too
+    drops_empty: bool = False            # rows without any value are skipped
+    is_for_people: bool = False          # csv, for writing: keeps spreadsheets from evaluating texts
 
 
 class _ReportingFile(io.FileIO):
-    """Tells how many bytes were read so far."""
+    """Reports how many bytes were read so far."""
 
     def __init__(self, path: str, report: Report) -> None:
         super().__init__(path)
@@ -65,15 +65,15 @@ def opened(path: str, mode: str = "rb", report: Report | None = None) -> IO[byte
 
 @contextmanager
 def spooled(file: IO[bytes], folder: str | None = None) -> Iterator[str]:
-    """The path of a temporary file with what is left of `file`: most formats are read more than once. It has no name of
-    its own, so that nothing stays when the program is killed."""
-    with tempfile.TemporaryFile(dir=folder) as kept:
-        shutil.copyfileobj(file, kept, BLOCK_BYTES)
-        kept.flush()
-        yield f"/proc/self/fd/{kept.fileno()}"
+    """The path of a temporary copy of the rest of `file`, because most formats are read more than once. The copy is
+    unlinked, so nothing is left behind if the program is killed."""
+    with tempfile.TemporaryFile(dir=folder) as copy:
+        shutil.copyfileobj(file, copy, BLOCK_BYTES)
+        copy.flush()
+        yield f"/proc/self/fd/{copy.fileno()}"
 
 
-def place_of(word: str, first: int, row: int) -> str:
+def location_of(word: str, first: int, row: int) -> str:
     return f"{word} {first + row}"
 
 
@@ -88,17 +88,17 @@ def right_width(fields: list[str], names: Sequence[str], number: int) -> list[st
 
 
 def match_header(header: Sequence[str], names: Sequence[str]) -> None:
-    for place, (found, name) in enumerate(zip(header, names, strict=True), 1):
-        if found != name:
-            raise BadFileFormat(f'line 1: column {place} of the header is "{found}", expected "{name}"')
+    for position, (heading, name) in enumerate(zip(header, names, strict=True), 1):
+        if heading != name:
+            raise BadFileFormat(f'line 1: column {position} of the header is "{heading}", expected "{name}"')
 
 
 def encoding_named(name: str, *, is_any: bool = False) -> str:
-    """Python's name of an encoding; one in which a line break is one byte, unless `is_any`. InvalidParameterValue."""
+    """Python's name for an encoding. A line break must be one byte in it, unless `is_any`. InvalidParameterValue."""
     try:
-        found = codecs.lookup(name.replace("SQL_ASCII", "ascii")).name
-        if "\n".encode(found) == b"\n" or (is_any and b"\n" in "\n".encode(found)):
-            return found
+        encoding = codecs.lookup(name.replace("SQL_ASCII", "ascii")).name
+        if "\n".encode(encoding) == b"\n" or (is_any and b"\n" in "\n".encode(encoding)):
+            return encoding
     except (LookupError, UnicodeError):
         pass
     raise InvalidParameterValue(f'"{name}" is not a valid encoding name')

@@ -1,11 +1,11 @@
-"""A file into a table, made for it or there already: what `phantomdb import` does, here or at a server.
+"""Imports a file into a new or existing table: what `phantomdb import` does, locally or on a server.
 
-    create     the table is made, with types discovered in the whole file; it goes again if the load fails
-    append     rows are added; replace: those that were there go, in the same transaction
-    batch N    at most N rows a commit. Rows that are refused are named, and the others stay
+    create     the table is created with types inferred from the whole file, and dropped if the load fails
+    append     rows are added; replace: the old rows are deleted, in the same transaction
+    batch N    at most N rows a commit. Rejected rows are reported, and the others are kept
 
-Without `batch` it is all rows or none. How the file is written is found out by source.py. Its names are those of the
-columns, exactly or in lower case, as SQL reads names without quotes.
+Without `batch` the import is atomic. source.py detects the file's format. Field names match column names exactly or in
+lower case, as SQL reads names without quotes.
 """
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from phantomdb.core.query.functions.quoting import quote_ident
 from phantomdb.core.query.transfer.column_names import names_of_columns
 from phantomdb.core.query.transfer.load import load_accepted, load_batches
 from phantomdb.core.query.transfer.names import Name, find
-from phantomdb.core.query.transfer.source import OPTIONS, Form, Source, opened_source
+from phantomdb.core.query.transfer.source import OPTIONS, Form, SourceFile, opened_source
 from phantomdb.core.query.transfer.values import Batch
 from phantomdb.core.stopping import check
 from phantomdb.core.values import TEXT, Type
@@ -42,7 +42,7 @@ _NO_ROW_AT_FAULT = (DatatypeMismatch, DuplicateColumn, FeatureNotSupported, Gene
 
 
 class Progress(Protocol):
-    """Who is told how far it is."""
+    """Receives the progress of an import."""
 
     rows: int
 
@@ -51,7 +51,7 @@ class Progress(Protocol):
 
 
 class Quiet:
-    """Tells nobody, but may be stopped."""
+    """Reports no progress, but checks for cancellation."""
 
     def __init__(self, _label: str, _total_bytes: int) -> None:
         self.rows = 0
@@ -75,19 +75,19 @@ def rows_text(count: int) -> str:
 
 @dataclass(slots=True)
 class Import:
-    """One import, as the command line says it."""
+    """One import, as the command line specifies it."""
 
     path: str                            # of the file
     form: Form
     name: Name
-    mode: str | None = None              # create, append, replace; None: create what is not there
+    mode: str | None = None              # create, append, replace; None: create, unless the table exists
     columns: Sequence[str] = ()          # of the table, in the order of the file's fields
     types: Sequence[str] = ()            # NAME=TYPE
     primary_key: Sequence[str] = ()
     batch_rows: int | None = None
-    file_name: str = ""                  # its end may tell what the file is
+    file_name: str = ""                  # its suffix may tell the format
     is_trial: bool = False               # nothing is changed; Done has the first rows
-    caller: str = "command"              # copy, load, request: messages name options as these have them
+    caller: str = "command"              # or copy, load, request: messages spell options as this caller does
 
 
 @dataclass(slots=True)
@@ -97,14 +97,14 @@ class Done:
     rows: int
     bytes: int
     seconds: float
-    refused: list[str]                   # the place of each row, and why
-    created: str                         # the statement that made the table, if one was made
+    refused: list[str]                   # the location of each rejected row, and why
+    created: str                         # the CREATE TABLE statement, if there was one
     notes: Sequence[str] = ()            # what was guessed
     shown: Sequence[Sequence[Any]] = ()  # of a trial: names of columns, then the first rows
 
 
 class FileGuess(UserWarning):
-    """How a file was read where nothing made it certain, and what says otherwise."""
+    """A guess about how to read a file, with the option that overrides it."""
 
 
 def load_path(run: Callable[[Import], Done], table: str, path: str, columns: Sequence[str] | None, schema: str,
@@ -121,16 +121,16 @@ def load_path(run: Callable[[Import], Done], table: str, path: str, columns: Seq
 
 
 class Importer:
-    """`sql`: a session of SQL. `progress`: makes a bar with a label, for a file of so many bytes."""
+    """`sql`: a SQL session. `progress`: creates a progress bar from a label and the file's size in bytes."""
 
     def __init__(self, sql: Any, job: Import, progress: Callable[[str, int], AbstractContextManager[Progress]]) -> None:
         self.job, self.sql, self.progress = job, sql, progress
         self.session = sql.session
         self.refused: list[str] = []
-        self.created, self.is_made = "", False
+        self.created, self.is_created = "", False
         self.notes: list[str] = []
-        self.source: Source
-        self.fields: list[int] = []                          # which ones of the file are read
+        self.source: SourceFile
+        self.fields: list[int] = []                          # the positions of the file's fields that are read
         self.targets: list[str] = []                         # the columns that they go to
 
     def run(self) -> Done:
@@ -154,49 +154,49 @@ class Importer:
             raise InvalidArgument("--type and --primary-key go with a new table")
         if mode != "create" and table is None:
             raise UndefinedTable(f"there is no table {job.name}: say --create, and its columns are found in the file")
-        rows, shown = 0, []
+        rows, preview = 0, []
         with self.progress("importing", size) as progress:
             try:
                 if mode == "create":
                     table = self.create()
                 elif table is not None:
-                    self.take(table)
+                    self.match_columns(table)
                 if job.is_trial:
-                    shown = self.first_rows()
+                    preview = self.first_rows()
                 elif table is not None:
                     rows = self.load(table, mode, progress)
             except BaseException as error:
-                if self.is_made and not progress.rows:
+                if self.is_created and not progress.rows:
                     self.sql.execute(f"DROP TABLE {job.name}")
                 if isinstance(error, PhantomError):
-                    error.args = (self.told(error, mode, progress.rows), *error.args[1:])
+                    error.args = (self.explained(error, mode, progress.rows), *error.args[1:])
                 raise
         return Done(rows, size, time.perf_counter() - started, self.refused, self.created,
-                    [*source.notes, *self.notes], shown)
+                    [*source.notes, *self.notes], preview)
 
-    def told(self, error: PhantomError, mode: str, rows: int) -> str:
-        """What became of the import, and what to do."""
+    def explained(self, error: PhantomError, mode: str, rows: int) -> str:
+        """The error's message, with what became of the import and what to do next."""
         detail = getattr(error, "detail", None)
         text = f"{error}{f' ({detail})' if detail else ''}"
         if self.job.batch_rows is not None:
             return f"{text}; {rows_text(rows)} committed, the import ends here"
         if self.job.caller != "command":
             return text
-        kept = "the old rows are still there" if mode == "replace" else "nothing was imported"
+        outcome = "the old rows are still there" if mode == "replace" else "nothing was imported"
         if isinstance(error, LimitExceeded):
-            return f"{text.partition('. A load')[0]}; {kept}. Say --batch 10000 to commit in parts"
+            return f"{text.partition('. A load')[0]}; {outcome}. Say --batch 10000 to commit in parts"
         if isinstance(error, AmbiguousFile):
-            return f"{text}; {kept}"
+            return f"{text}; {outcome}"
         if isinstance(error, BadFileFormat | CharacterNotInRepertoire):
-            return f"{text}; {kept}. Mend the file, or say how it is written (--delimiter, --quote, --encoding)"
+            return f"{text}; {outcome}. Mend the file, or say how it is written (--delimiter, --quote, --encoding)"
         if isinstance(error, QueryError) and not isinstance(error, _NO_ROW_AT_FAULT):
-            return f"{text}; {kept}. Mend it, or say --batch 10000 to import what can be, in parts"
-        return f"{text}; {kept}"
+            return f"{text}; {outcome}. Mend it, or say --batch 10000 to import what can be, in parts"
+        return f"{text}; {outcome}"
 
     def find(self) -> Table | None:
-        found = find(self.sql, self.job.name)
-        if found is not None:
-            self.job.name, table = found
+        match = find(self.sql, self.job.name)
+        if match is not None:
+            self.job.name, table = match
             return table
         return None
 
@@ -209,11 +209,11 @@ class Importer:
             raise InvalidArgument("the file is empty: no columns can be found in it")
         self.choose(fields)
         names = self.targets
-        chosen = dict(item.partition("=")[::2] for item in job.types)
-        if unknown := next((name for name in (*chosen, *job.primary_key) if name not in names), None):
+        declared = dict(item.partition("=")[::2] for item in job.types)
+        if unknown := next((name for name in (*declared, *job.primary_key) if name not in names), None):
             raise UndefinedColumn(f'there is no column "{unknown}"; the file has {", ".join(names)}')
-        types = dict(zip(names, self.look([self.type_named(chosen.get(name)) for name in names]), strict=True))
-        parts = [f"{quote_ident(name)} {chosen.get(name) or types[name]}" for name in names]
+        types = dict(zip(names, self.look([self.type_named(declared.get(name)) for name in names]), strict=True))
+        parts = [f"{quote_ident(name)} {declared.get(name) or types[name]}" for name in names]
         if job.primary_key:
             parts.append(f"PRIMARY KEY ({', '.join(map(quote_ident, job.primary_key))})")
         self.created = f"CREATE TABLE {job.name} ({', '.join(parts)})"
@@ -222,11 +222,11 @@ class Importer:
         if job.is_trial:
             return None
         self.sql.execute(self.created)
-        self.is_made = True
+        self.is_created = True
         return self.find()
 
     def choose(self, fields: Sequence[str]) -> None:
-        """By --columns: all of the file, in its order; those of these names, where the names are part of each row."""
+        """Applies --columns. It names all fields in order; in formats with named fields it selects fields by name."""
         names, source = list(self.job.columns), self.source
         if not names:
             self.fields, self.targets = list(range(len(fields))), list(fields)
@@ -241,71 +241,73 @@ class Importer:
         else:
             self.fields, self.targets = list(range(len(fields))), names
 
-    def take(self, table: Table) -> None:
-        """The columns of a table that is there."""
-        known = [column.name for column in table.columns if column.generated is None]
+    def match_columns(self, table: Table) -> None:
+        """Maps the file's fields to the columns of an existing table."""
+        writable = [column.name for column in table.columns if column.generated is None]
         fields, source = names_of_columns(self.source.names), self.source
         if self.job.columns or source.is_named:
             self.choose(fields)
-        elif len(fields) == len(known):
-            self.fields, self.targets = list(range(len(fields))), known
+        elif len(fields) == len(writable):
+            self.fields, self.targets = list(range(len(fields))), writable
         else:
             raise UndefinedColumn(f"the file has {len(fields)} columns without names, and table {self.job.name} has "
-                                  f"{', '.join(known)}: --columns says which ones they are")
+                                  f"{', '.join(writable)}: --columns says which ones they are")
         if not self.job.columns and source.is_named:
-            nameless = [place for place in self.fields if not source.names[place] and fields[place] not in known]
+            nameless = [position for position in self.fields
+                        if not source.names[position] and fields[position] not in writable]
             if nameless:
                 self.notes.append(f"column {nameless[0] + 1} of the file has no name, and is not read "
                                   "(--columns says which one it is)")
-            self.fields = [place for place in self.fields if place not in nameless]
-            self.targets = [source.names[place] if source.names[place] in known else fields[place]
-                            for place in self.fields]
-        self.targets = [self.column(name, known) for name in self.targets]
+            self.fields = [position for position in self.fields if position not in nameless]
+            self.targets = [source.names[position] if source.names[position] in writable else fields[position]
+                            for position in self.fields]
+        self.targets = [self.column(name, writable) for name in self.targets]
         types = {column.name: column.type for column in table.columns}
         self.look([types[name] for name in self.targets])
 
-    def column(self, field: str, known: Sequence[str]) -> str:
+    def column(self, field: str, writable: Sequence[str]) -> str:
         for name in (field, field.lower()):
-            if name in known:
+            if name in writable:
                 return name
         raise UndefinedColumn(f'table {self.job.name} has no column "{field}" to put data into; it has '
-                              f'{", ".join(known)}. --columns says which ones the file has')
+                              f'{", ".join(writable)}. --columns says which ones the file has')
 
     def type_named(self, text: str | None) -> Type | None:
-        """None: what makes a table will say what is wrong, or it is no type of values, as serial."""
+        """None if it is not a type of values (serial), or is invalid: CREATE TABLE will report that."""
         try:
             return None if text is None else self.sql.execute(f"SELECT CAST(NULL AS {text})").types[0]
         except QueryError:
             return None
 
     def look(self, targets: Sequence[Type | None]) -> list[Type]:
-        """The types of the columns that are read. `targets`: those that are known."""
-        given: list[Type | None] = [TEXT] * len(self.source.names)
-        for place, target in zip(self.fields, targets, strict=True):
-            given[place] = target
+        """The types of the columns that are read. `targets`: their types where these are already known."""
+        field_types: list[Type | None] = [TEXT] * len(self.source.names)
+        for position, target in zip(self.fields, targets, strict=True):
+            field_types[position] = target
         with self.progress("looking at types", Path(self.source.path).stat().st_size) as progress:
-            types = self.source.look(progress.set_bytes, given)
-        return [types[place] for place in self.fields]
+            types = self.source.look(progress.set_bytes, field_types)
+        return [types[position] for position in self.fields]
 
     # ---------------------------------------------------------------- rows
 
     def chosen(self, batches: Iterable[Batch]) -> Iterator[Batch]:
-        """Those columns that are read."""
+        """The batches with only the columns that are read."""
         if self.fields == list(range(len(self.source.names))):
             yield from batches
             return
         for batch in batches:
-            yield Batch(self.targets, [batch.columns[place] for place in self.fields], batch.row_count, batch.place)
+            columns = [batch.columns[position] for position in self.fields]
+            yield Batch(self.targets, columns, batch.row_count, batch.locate)
 
     def first_rows(self) -> list[Sequence[Any]]:
-        shown: list[Sequence[Any]] = [self.targets]
+        preview: list[Sequence[Any]] = [self.targets]
         for batch in self.chosen(self.source.batches()):
             columns = [column[:SHOWN_ROWS] if isinstance(column, list) else column.slice(0, SHOWN_ROWS).to_pylist()
                        for column in batch.columns]
-            shown += [[None if value is None else str(value) for value in row] for row in zip(*columns, strict=True)]
-            if len(shown) > SHOWN_ROWS:
+            preview += [[None if value is None else str(value) for value in row] for row in zip(*columns, strict=True)]
+            if len(preview) > SHOWN_ROWS:
                 break
-        return shown[:SHOWN_ROWS + 1]
+        return preview[:SHOWN_ROWS + 1]
 
     def load(self, table: Table, mode: str, progress: Progress) -> int:
         targets, batches = self.targets, self.chosen(self.source.batches(progress.set_bytes))
@@ -316,13 +318,13 @@ class Importer:
                 for piece in _pieces(batch, self.job.batch_rows):
                     progress.set_rows(progress.rows + self.load_piece(table, targets, piece))
             return progress.rows
-        shown = self.counted(batches, progress)
+        counted = self.counted(batches, progress)
         if mode != "replace":
-            return self.undone(progress, lambda: load_batches(self.session, table, targets, shown))
+            return self.all_or_nothing(progress, lambda: load_batches(self.session, table, targets, counted))
         self.session.begin()
         try:
             self.sql.execute(f"TRUNCATE {self.job.name}")
-            count = self.undone(progress, lambda: load_batches(self.session, table, targets, shown))
+            count = self.all_or_nothing(progress, lambda: load_batches(self.session, table, targets, counted))
             self.session.commit()
         except BaseException:
             self.session.rollback()
@@ -330,8 +332,8 @@ class Importer:
         return count
 
     @staticmethod
-    def undone(progress: Progress, load: Callable[[], int]) -> int:
-        """All or nothing: after an error no rows are there."""
+    def all_or_nothing(progress: Progress, load: Callable[[], int]) -> int:
+        """Runs an atomic load, and resets the progress if it fails."""
         try:
             return load()
         except BaseException:
@@ -345,8 +347,8 @@ class Importer:
             progress.set_rows(progress.rows + batch.row_count)
 
     def load_piece(self, table: Table, targets: Sequence[str], piece: Batch) -> int:
-        """A commit. When it is refused, one of the rows that nothing speaks against; when a foreign key or the size of
-        all together refuses that, its halves, until the rows at fault are alone."""
+        """Commits one piece. If that fails, commits its valid rows. If a foreign key or the total size fails that too,
+        bisects the piece until the offending rows are isolated."""
         try:
             return load_batches(self.session, table, targets, [piece])
         except (QueryError, LimitExceeded):
@@ -360,21 +362,11 @@ class Importer:
                 return sum(self.load_piece(table, targets, part) for part in _pieces(piece, half))
             refused = {0: failure}
         for row, error in sorted(refused.items()):
-            place, detail = piece.place(row), getattr(error, "detail", None)
-            text = str(error).removeprefix(f"{place}: ")
-            self.refused.append(f"{place}: {text}{f' ({detail})' if detail else ''} [{error.code}]")
+            location, detail = piece.locate(row), getattr(error, "detail", None)
+            text = str(error).removeprefix(f"{location}: ")
+            self.refused.append(f"{location}: {text}{f' ({detail})' if detail else ''} [{error.code}]")
         return piece.row_count - len(refused)
 
 
 def _pieces(batch: Batch, row_count: int) -> Iterator[Batch]:
-    for start in range(0, batch.row_count, row_count):
-        stop = min(start + row_count, batch.row_count)
-
-        def place(row: int, first: int = start) -> str:
-            return batch.place(first + row)
-
-        yield Batch(batch.names, [_cut(column, start, stop) for column in batch.columns], stop - start, place)
-
-
-def _cut(column: Any, start: int, stop: int) -> Any:
-    return column[start:stop] if isinstance(column, list) else column.slice(start, stop - start)
+    return (batch.part(start, row_count) for start in range(0, batch.row_count, row_count))

@@ -1,6 +1,6 @@
 """JSON as batches of rows: an object a line, a list of objects, or one object after another over several lines.
 
-Read by msgspec and not by pyarrow, because numbers must keep all their digits. A field that is not there is NULL.
+msgspec parses it rather than pyarrow, because numbers must keep all their digits. A missing field is NULL.
 """
 from __future__ import annotations
 
@@ -27,10 +27,10 @@ _DATE = re.compile(rb'("\$date"\s*:\s*"\d{4}-\d\d-\d\d) ')      # as people writ
 
 
 class Item(NamedTuple):
-    """The text of a value, or an object, and where it stands."""
+    """The text of a value, or a decoded object, with its location in the file."""
 
     data: Any
-    place: str
+    location: str
 
 
 Arrange = Callable[[Iterator[Item]], Iterator[Item]]
@@ -57,7 +57,7 @@ def items(path: str, report: Report | None = None) -> Iterator[Item]:
 
 
 def _is_whole(line: bytes) -> bool:
-    """Whether the line has one object, not its beginning alone, nor several."""
+    """Whether the line has exactly one complete object."""
     import msgspec
     for data in (line, _strict(line)):
         try:
@@ -73,27 +73,27 @@ def _strict(data: bytes) -> bytes:
 
 
 def _of_list(file: IO[bytes]) -> Iterator[Item]:
-    """The objects are places in the file, which the system keeps in memory as long as it likes."""
+    """The items point into the mapped file, so the operating system decides how much of it stays in memory."""
     import msgspec
     data = memoryview(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ))
     if bytes(data[:3]) == codecs.BOM_UTF8:
         data = data[3:]
     try:
-        found = msgspec.json.decode(data, type=list[msgspec.Raw])
+        elements = msgspec.json.decode(data, type=list[msgspec.Raw])
     except msgspec.DecodeError:
         yield from _one_by_one(bytes(data))
         return
-    for number, item in enumerate(found, 1):
+    for number, item in enumerate(elements, 1):
         yield Item(item, f"item {number}")
 
 
 def _refuse(name: str) -> None:
-    raise ValueError(f"{name} is no value of JSON")
+    raise ValueError(f"{name} is not a JSON value")
 
 
 def _one_by_one(data: bytes) -> Iterator[Item]:
-    """Objects over several lines, lists behind each other as programs print pages of an answer, and what is no strict
-    JSON. The text is made strict where it must be."""
+    """Reads objects that span lines, consecutive lists (as programs print the pages of a response), and lenient JSON,
+    which is made strict when parsing fails."""
     import msgspec
     text, at, line, is_strict = data.decode("utf-8", "replace"), 0, 1, False
     decoder, between = json.JSONDecoder(parse_constant=_refuse), re.compile(r"[\s,;\x1e]*+")
@@ -108,10 +108,10 @@ def _one_by_one(data: bytes) -> Iterator[Item]:
             if not is_strict:
                 text, at, is_strict = json_spellings.strict(text[at:]), 0, True
                 continue
-            place = getattr(error, "pos", at)
-            why = "the file ends in the middle of a value: is it whole?" if not text[place:].strip() or str(
-                error).startswith("Unterminated") else f"this is no JSON: {getattr(error, 'msg', error)}"
-            raise BadFileFormat(f"line {line + text.count(chr(10), at, place)}: {why}") from None
+            error_at = getattr(error, "pos", at)
+            why = "the file ends in the middle of a value: is it whole?" if not text[error_at:].strip() or str(
+                error).startswith("Unterminated") else f"this is not JSON: {getattr(error, 'msg', error)}"
+            raise BadFileFormat(f"line {line + text.count(chr(10), at, error_at)}: {why}") from None
         value = text[at:end].encode()
         if value.startswith(b"["):
             for number, item in enumerate(msgspec.json.decode(value, type=list[msgspec.Raw]), 1):
@@ -131,35 +131,35 @@ def _decoded(decoder: msgspec.json.Decoder[dict[str, Any]], item: Item) -> dict[
         try:
             return decoder.decode(_strict(bytes(item.data)))
         except msgspec.DecodeError:
-            raise BadFileFormat(f"{item.place}: {error}") from None
+            raise BadFileFormat(f"{item.location}: {error}") from None
 
 
 def batches(path: str, names: Sequence[str], report: Report | None = None, arrange: Arrange = iter) -> Iterator[Batch]:
-    """Names go exactly or in lower case. `arrange`: makes rows of what the file has (json_layouts.py). BadFileFormat;
-    UndefinedColumn: an object has another field."""
+    """Names match exactly or in lower case. `arrange` turns the file's items into rows (json_layouts.py).
+    BadFileFormat; UndefinedColumn: an object has an unknown field."""
     import msgspec
     decoder = msgspec.json.Decoder(dict[str, Any], float_hook=Decimal)
-    known = set(names)
+    expected = set(names)
     rows: list[dict[str, Any]] = []
-    places: list[str] = []
+    locations: list[str] = []
     for item in arrange(items(path, report)):
         row = _decoded(decoder, item)
-        if not row.keys() <= known:
-            row = {name if name in known else name.lower(): value for name, value in row.items()}
-            if not row.keys() <= known:
-                name = next(name for name in row if name not in known)
-                raise UndefinedColumn(f'{item.place}: column "{name}" does not exist', column=name)
+        if not row.keys() <= expected:
+            row = {name if name in expected else name.lower(): value for name, value in row.items()}
+            if not row.keys() <= expected:
+                name = next(name for name in row if name not in expected)
+                raise UndefinedColumn(f'{item.location}: column "{name}" does not exist', column=name)
         rows.append(row)
-        places.append(item.place)
+        locations.append(item.location)
         if len(rows) == BATCH_ROWS:
-            yield _batch(names, rows, places)
-            rows, places = [], []
+            yield _batch(names, rows, locations)
+            rows, locations = [], []
     if rows:
-        yield _batch(names, rows, places)
+        yield _batch(names, rows, locations)
 
 
-def _batch(names: Sequence[str], rows: Sequence[dict[str, Any]], places: Sequence[str]) -> Batch:
-    return Batch(names, [[row.get(name) for row in rows] for name in names], len(rows), places.__getitem__)
+def _batch(names: Sequence[str], rows: Sequence[dict[str, Any]], locations: Sequence[str]) -> Batch:
+    return Batch(names, [[row.get(name) for row in rows] for name in names], len(rows), locations.__getitem__)
 
 
 def names_of(path: str, arrange: Arrange = iter) -> list[str]:
@@ -168,9 +168,9 @@ def names_of(path: str, arrange: Arrange = iter) -> list[str]:
     decoder = msgspec.json.Decoder(dict[str, msgspec.Raw])
     names: dict[str, None] = {}
     for item in arrange(items(path)):
-        found = _decoded(decoder, item)
-        if not found.keys() <= names.keys():
-            names |= dict.fromkeys(found)
+        row = _decoded(decoder, item)
+        if not row.keys() <= names.keys():
+            names |= dict.fromkeys(row)
     return list(names)
 
 
@@ -191,7 +191,7 @@ def documents(path: str, report: Report | None = None) -> Iterator[dict[str, Any
             try:
                 document = json_util.loads(_DATE.sub(rb"\1T", _strict(text)))
             except (ValueError, TypeError):
-                raise BadFileFormat(f"{item.place}: {error}") from None
+                raise BadFileFormat(f"{item.location}: {error}") from None
         if not isinstance(document, dict):
-            raise BadFileFormat(f"{item.place}: a document is an object, not {type(document).__name__}")
+            raise BadFileFormat(f"{item.location}: a document is an object, not {type(document).__name__}")
         yield document

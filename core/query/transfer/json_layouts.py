@@ -1,4 +1,4 @@
-"""Where the rows are in a JSON file that is no list of objects.
+"""Finds the rows in a JSON file that is not a list of objects.
 
     {"took": 5, "hits": {"hits": [{...}, {...}]}}        the answer of a web service: its only list of objects
     {"columns": ["id", "name"], "rows": [[1, "Ann"]]}    names and rows apart: pandas' "split", Datasette, ours
@@ -6,7 +6,7 @@
     {"ann": {"age": 36}, "bob": {"age": 41}}             each row under its key
     [["id", "name"], [1, "Ann"]]     [1, 2]              lists of values, maybe with names first
 
-Each is a guess, so each is said.
+Each of these is a guess, so each produces a note.
 """
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ from phantomdb.core.query.transfer import layouts
 from phantomdb.core.query.transfer.column_names import unique_names
 from phantomdb.core.query.transfer.json_files import Arrange, Item
 
-DEPTH_MAX = 4                            # of objects in each other, below which no list is looked for
+DEPTH_MAX = 4                            # how deep in nested objects a list is looked for
 HEADINGS = ("columns", "fields", "header", "headers", "names")
 Option = Callable[[str, str], str]
 
 
 class Layout(NamedTuple):
-    """`arrange`: makes rows of what the file has."""
+    """`arrange` turns the file's items into rows."""
 
     arrange: Arrange
     note: str = ""
@@ -35,8 +35,8 @@ class Layout(NamedTuple):
 
 def find_layout(items: Callable[[], Iterator[Item]], has_names: bool | None, sheet: str | None, option: Option
                 ) -> Layout:
-    """`has_names`: whether the first of lists has the names; None: it is found out. `sheet`: the path of the list with
-    the rows. BadFileFormat."""
+    """`has_names`: whether the first list is a header; None: detect it. `sheet`: the path of the list with the rows.
+    BadFileFormat."""
     import msgspec
     first = list(islice(items(), 2))
     try:
@@ -45,7 +45,7 @@ def find_layout(items: Callable[[], Iterator[Item]], has_names: bool | None, she
         if len(first) != 1:
             return Layout(iter)
         members = msgspec.json.decode(first[0].data, type=dict[str, msgspec.Raw])
-    except msgspec.DecodeError:                              # whoever reads it will say so
+    except msgspec.DecodeError:                              # reading the rows will report it
         return Layout(iter)
     if sheet is not None:
         if _inner(members, sheet.split(".")) is None:
@@ -57,8 +57,9 @@ def find_layout(items: Callable[[], Iterator[Item]], has_names: bool | None, she
     lists = _lists(members)
     if len(lists) == 1:
         return Layout(partial(_members, lists[0]), f'the rows are the objects in "{".".join(lists[0])}"')
-    ways = " or ".join(option("sheet", ".".join(path)) for path in lists)
-    return Layout(iter, f"the file is one object, and makes one row ({ways} takes the rows from there)" if ways else "")
+    choices = " or ".join(option("sheet", ".".join(path)) for path in lists)
+    note = f"the file is one object, and makes one row ({choices} takes the rows from there)"
+    return Layout(iter, note if choices else "")
 
 
 def _decode(data: Any) -> Any:
@@ -67,7 +68,7 @@ def _decode(data: Any) -> Any:
 
 
 def _as(type_: Any, data: Any) -> Any:
-    """None: it is something else, or empty."""
+    """None if it has another type or is empty."""
     import msgspec
     try:
         return msgspec.json.decode(data, type=type_) or None
@@ -78,14 +79,14 @@ def _as(type_: Any, data: Any) -> Any:
 # -------------------------------------------------------------------- a list of objects somewhere in one object
 
 def _lists(members: Mapping[str, Any]) -> list[tuple[str, ...]]:
-    """The paths of the lists of objects that are the least deep."""
+    """The paths of the shallowest lists of objects."""
     import msgspec
     level: list[tuple[tuple[str, ...], Mapping[str, Any]]] = [((), members)]
     for _ in range(DEPTH_MAX):
-        found = [(*path, name) for path, inner in level for name, data in inner.items()
+        paths = [(*path, name) for path, inner in level for name, data in inner.items()
                  if _as(list[dict[str, msgspec.Raw]], data)]
-        if found:
-            return found
+        if paths:
+            return paths
         level = [((*path, name), below) for path, inner in level for name, data in inner.items()
                  if (below := _as(dict[str, msgspec.Raw], data))]
     return []
@@ -95,8 +96,8 @@ def _inner(members: Mapping[str, Any], path: Sequence[str]) -> list[Any] | None:
     import msgspec
     for name in path[:-1]:
         members = _as(dict[str, msgspec.Raw], members.get(name, b"0")) or {}
-    found: list[Any] | None = _as(list[msgspec.Raw], members.get(path[-1], b"0"))
-    return found
+    elements: list[Any] | None = _as(list[msgspec.Raw], members.get(path[-1], b"0"))
+    return elements
 
 
 def _members(path: Sequence[str], items: Iterator[Item]) -> Iterator[Item]:
@@ -123,14 +124,14 @@ def _split(members: Mapping[str, Any]) -> Layout | None:
     return None
 
 
-def _apart(names: Sequence[str], place: str, items: Iterator[Item]) -> Iterator[Item]:
+def _apart(names: Sequence[str], member: str, items: Iterator[Item]) -> Iterator[Item]:
     for item in items:
         whole = _decode(item.data)
-        yield from _labelled(whole.get("index"), names, whole[place])
+        yield from _labelled(whole.get("index"), names, whole[member])
 
 
 def _labelled(index: Any, names: Sequence[str], rows: Sequence[Sequence[Any]]) -> Iterator[Item]:
-    """`index`: what pandas calls its rows; a column, where these are not just numbers from 0."""
+    """`index`: the row labels of pandas. They become a column unless they just count from 0."""
     if isinstance(index, list) and len(index) == len(rows) and index != list(range(len(rows))):
         names, rows = ["index", *names], [[label, *row] for label, row in zip(index, rows, strict=True)]
     for number, row in enumerate(rows, 1):
@@ -144,7 +145,7 @@ def _keyed(members: Mapping[str, Any]) -> Layout | None:
     inner = [_as(dict[str, msgspec.Raw], data) for data in members.values()]
     if not inner or None in inner:
         return None
-    keys = [list(found) for found in inner if found]
+    keys = [list(member) for member in inner if member]
     is_regular = all(names == keys[0] for names in keys)
     if is_regular and all(name.isdecimal() for name in keys[0]):
         return Layout(_columns, "each member of the object is a column")
@@ -181,7 +182,7 @@ def _of_lists(items: Iterator[Item], has_names: bool | None, option: Option) -> 
         texts = [["" if cell is None else str(cell) for cell in row] for row in rows]
         has_names = all(isinstance(cell, str) for cell in rows[0]) and layouts.find_heading(texts).has_names
     width = max(map(len, rows))
-    names = unique_names(rows[0]) if has_names else [f"column{place}" for place in range(1, width + 1)]
+    names = unique_names(rows[0]) if has_names else [f"column{position}" for position in range(1, width + 1)]
     note = f"item 1 is taken for a row, not for names ({option('header', 'yes')} says otherwise)"
     return Layout(partial(_values, names, bool(has_names)), note if is_guess and not has_names else "")
 
@@ -189,10 +190,10 @@ def _of_lists(items: Iterator[Item], has_names: bool | None, option: Option) -> 
 def _values(names: Sequence[str], has_names: bool, items: Iterator[Item]) -> Iterator[Item]:
     for item in islice(items, int(has_names), None):
         row = _decode(item.data)
-        yield _row(names, row if isinstance(row, list) else [row], item.place)
+        yield _row(names, row if isinstance(row, list) else [row], item.location)
 
 
-def _row(names: Sequence[str], values: Sequence[Any], place: str) -> Item:
+def _row(names: Sequence[str], values: Sequence[Any], location: str) -> Item:
     if len(values) > len(names):
-        raise BadFileFormat(f"{place}: {len(values)} values for {len(names)} columns")
-    return Item(dict(zip(names, values, strict=False)), place)
+        raise BadFileFormat(f"{location}: {len(values)} values for {len(names)} columns")
+    return Item(dict(zip(names, values, strict=False)), location)

@@ -1,9 +1,9 @@
-"""JSON as people write it and other languages print it, made strict.
+"""Converts lenient JSON, as people write it and other languages print it, to strict JSON.
 
     // stock                                       \n
     [{id: 1, 'size': NaN, "sold": True}, ]         [{"id": 1, "size": null, "sold": true} ]
 
-Only what is no strict JSON comes here. Lines stay where they are, so that messages can name them.
+Only text that failed to parse comes here. Line numbers are preserved for error messages.
 """
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ _WORDS = {"None": "null", "undefined": "null", "NaN": "null", "nan": "null", "Tr
 
 
 def strict(text: str) -> str:
-    """The same value, if it is one; else whoever reads it will say what is wrong."""
-    found = _ASSIGNMENT.match(text)
-    text = text if found is None else "\n" * found[0].count("\n") + text[found.end():]
+    """The same value in strict JSON. Other errors are left for the parser to report."""
+    assignment = _ASSIGNMENT.match(text)
+    text = text if assignment is None else "\n" * assignment[0].count("\n") + text[assignment.end():]
     return _LAST_COMMA.sub(lambda part: part[1] or "", _PART.sub(_strict_part, text))
 
 
@@ -41,8 +41,8 @@ def _strict_part(part: re.Match[str]) -> str:
     return _WORDS.get(part["name"], part["name"]) if part["name"] else part[0]
 
 
-def _strict_escape(found: re.Match[str]) -> str:
-    code, escaped, bare = found.groups()
+def _strict_escape(match: re.Match[str]) -> str:
+    code, escaped, bare = match.groups()
     if code:
         return f"\\u00{code}"
     if bare:

@@ -1,13 +1,14 @@
 """Where in a file the table is, and how its cells are written.
 
     sep=;                        tells Excel the separator
-    Members 2024                 a title, lines with #, empty ones: passed over
-    id; name; score              the names; without them the columns get made-up ones
+    Members 2024                 a title, lines with #, empty ones: skipped
+    id; name; score              the header; without one, names are generated
     1; "Ada"; 5
-                                 behind an empty line at the end: where it comes from
+                                 a footer, after an empty line
     Source: office 7
 
-DuckDB finds separator and quotes in a sample of the file. The rest is decided by rows, of a workbook as of a CSV file.
+DuckDB detects the separator and the quote in a sample of the file. The rest is decided from the rows, in the same way
+for workbooks and CSV files.
 """
 from __future__ import annotations
 
@@ -26,14 +27,14 @@ SAMPLE_BYTES = 1 << 18
 SAMPLE_ROWS = 200
 FOOTER_LINES = 10
 SEPARATORS = ",;\t|^~"
-NO_SEPARATOR = "\x1f"                    # of a file with one column: ASCII has it for this, and no text
+NO_SEPARATOR = "\x1f"  # for a file with one column: ASCII's unit separator, which text does not contain
 _YEAR = re.compile(r"(1[89]|20|21)\d\d", re.ASCII)
 _FENCE = re.compile(r"\s*```\w*\s*")
 _TOTAL = re.compile(r"(grand |sub)?(total|sum|summe|gesamt|somme|totaal|totale|suma)\b", re.IGNORECASE)
 
 
 class Marks(NamedTuple):
-    """Between cells and around them. `is_padded`: blanks around cells are not meant."""
+    """The characters between and around cells. `is_padded`: blanks around cells are padding."""
 
     delimiter: str
     quote: str
@@ -41,10 +42,10 @@ class Marks(NamedTuple):
 
 
 def find_marks(text: str, delimiter: str | None, quote: str | None) -> Marks:
-    """`text`: whole lines from the beginning of a file, without what stands above the table."""
+    """`text`: whole lines from the beginning of a file, without the lines above the table."""
     if delimiter is None or quote is None:
-        found_delimiter, found_quote = _sniffed(text, delimiter, quote)
-        delimiter, quote = delimiter or found_delimiter, quote or found_quote
+        sniffed_delimiter, sniffed_quote = _sniffed(text, delimiter, quote)
+        delimiter, quote = delimiter or sniffed_delimiter, quote or sniffed_quote
     return Marks(delimiter, quote, _is_padded(text, delimiter))
 
 
@@ -53,35 +54,36 @@ def _sniffed(text: str, delimiter: str | None, quote: str | None) -> tuple[str, 
     with tempfile.NamedTemporaryFile() as file, duckdb.connect(config={"threads": 1}) as connection:
         file.write(text.encode())
         file.flush()
-        said = {"delim": delimiter, "quote": quote}
-        options = "".join(f", {name}=?" for name, value in said.items() if value)
+        explicit = {"delim": delimiter, "quote": quote}
+        options = "".join(f", {name}=?" for name, value in explicit.items() if value)
         try:
-            found = connection.execute(
+            row = connection.execute(
                 f"SELECT Delimiter, Quote, len(Columns) FROM sniff_csv(?, ignore_errors=true{options})",
-                [file.name, *filter(None, said.values())]).fetchone()
+                [file.name, *filter(None, explicit.values())]).fetchone()
         except duckdb.Error:
-            found = None
-    mark, around, width = found or (",", "", 1)
-    if width == 1 and delimiter is None:                     # or there is a title, or rows of other widths
+            row = None
+    mark, around, width = row or (",", "", 1)
+    if width == 1 and delimiter is None:                     # a title or uneven rows may have misled DuckDB
         mark = _most_regular(text)
     return mark, around if len(around) == 1 else '"'
 
 
 def _most_regular(text: str) -> str:
-    """The separator that gives most lines the same number of cells, and several. Half of them will do in a small table
-    with a title and notes, but not in texts with commas, which have a blank behind them."""
-    best, share = NO_SEPARATOR, 0.5
+    """The separator that splits most lines into the same number of cells, more than one. Half of the lines suffice (a
+    small table with a title and notes), unless the separator is followed by a blank, as commas are in prose."""
+    best, best_ratio = NO_SEPARATOR, 0.5
     for mark in SEPARATORS:
         widths = Counter(len(row.cells) for row in sample_rows(text, Marks(mark, '"', False), False) if any(row.cells))
         width = max(widths, key=lambda width: (widths[width], width), default=1)
-        found = widths[width] / max(1, widths.total())
-        if width > 1 and (found > share or (found == share == 0.5 and best == NO_SEPARATOR and mark + " " not in text)):
-            best, share = mark, found
+        ratio = widths[width] / max(1, widths.total())
+        if width > 1 and (ratio > best_ratio
+                          or (ratio == best_ratio == 0.5 and best == NO_SEPARATOR and mark + " " not in text)):
+            best, best_ratio = mark, ratio
     return best
 
 
 def _is_padded(text: str, delimiter: str) -> bool:
-    """Whether nearly all separators have a blank behind them."""
+    """Whether nearly all separators are followed by a blank."""
     if delimiter == "\t":
         return False
     lines = [line for line in text.splitlines()[:SAMPLE_ROWS] if delimiter in line]
@@ -91,7 +93,7 @@ def _is_padded(text: str, delimiter: str) -> bool:
 
 
 def lines_of(text: str) -> list[str]:
-    """As csv counts them: a form feed ends none."""
+    """The lines as the csv module counts them: a form feed does not end one."""
     return list(io.StringIO(text, newline=""))
 
 
@@ -104,7 +106,7 @@ class Row(NamedTuple):
 
 
 def sample_rows(text: str, marks: Marks, has_escapes: bool) -> list[Row]:
-    """The first rows. What follows an open quote is left to who reads the whole file."""
+    """The first rows. An unclosed quote ends the sample; reading the whole file will report it."""
     rows: list[Row] = []
     reader = csv.reader(io.StringIO(text, newline=""), delimiter=marks.delimiter, quotechar=marks.quote,
                         escapechar="\\" if has_escapes else None, skipinitialspace=marks.is_padded)
@@ -121,13 +123,13 @@ def sample_rows(text: str, marks: Marks, has_escapes: bool) -> list[Row]:
 
 
 def is_copy_text(text: str, marks: Marks) -> bool:
-    """Whether it is what COPY and MySQL write by default: \\N is no value, and a tab in a text is \\t."""
+    """Whether it is the default format of COPY and MySQL: \\N is NULL, and a tab in a text is \\t."""
     return marks.delimiter == "\t" and "\t\"" not in text and re.search(
         r"(?:^|\t)\\N(?=\t|\r?$)", text, re.MULTILINE) is not None
 
 
 def quotes_all(text: str, marks: Marks) -> bool:
-    """Whether each cell is in quotes, so that quotes around nothing say no more than nothing."""
+    """Whether every cell is quoted, so that "" means NULL rather than an empty text."""
     reader = csv.reader(io.StringIO(text, newline=""), delimiter=marks.delimiter, quotechar=marks.quote,
                         quoting=csv.QUOTE_NONNUMERIC, skipinitialspace=marks.is_padded)
     try:
@@ -138,12 +140,12 @@ def quotes_all(text: str, marks: Marks) -> bool:
 
 
 def filled(cells: Sequence[str]) -> int:
-    """How many cells there are up to the last with something in it."""
-    return max((place for place, cell in enumerate(cells, 1) if cell), default=0)
+    """The number of cells up to the last non-empty one."""
+    return max((index for index, cell in enumerate(cells, 1) if cell), default=0)
 
 
 def is_value(text: str) -> bool:
-    """A number or a moment, which are no names. A year may be one."""
+    """Whether it is a number or a date, and thus not a column name. A year may be a name."""
     return not _YEAR.fullmatch(text) and any(
         read(text) is not None for read in (with_point, with_comma, day_first, month_first))
 
@@ -160,14 +162,14 @@ def find_heading(rows: Sequence[Sequence[str]], delimiter: str = ",") -> Heading
     counts = [0 if _is_comment(cells, delimiter) else filled(cells) for cells in rows]
     widths = Counter(count for count in counts if count)
     usual = max(widths, key=lambda count: (widths[count], count), default=0)
-    top = next((place for place, (cells, count) in enumerate(zip(rows, counts, strict=True))
+    top = next((index for index, (cells, count) in enumerate(zip(rows, counts, strict=True))
                 if count >= usual or (1 < count == usual - 1 and len(cells) >= usual)), 0)
-    if counts and counts[top] < usual:                       # or it is a title of several cells
-        for place in range(top + 1, min(top + 3, len(rows) - 1)):
-            if all(rows[place][:usual]) and not any(map(is_value, rows[place])) and any(map(is_value, rows[place + 1])):
-                top = place
+    if counts and counts[top] < usual:                       # it may be a title of several cells
+        for index in range(top + 1, min(top + 3, len(rows) - 1)):
+            if all(rows[index][:usual]) and not any(map(is_value, rows[index])) and any(map(is_value, rows[index + 1])):
+                top = index
                 break
-    before = next((place for place in range(top - 1, -1, -1) if any(rows[place])), None)
+    before = next((index for index in range(top - 1, -1, -1) if any(rows[index])), None)
     if before is not None and counts[before] == len(rows[before]) == usual - 1 > 1 and not any(
             map(is_value, rows[before])) and any(map(is_value, rows[top])):
         top = before                                         # R gives the column of row names no name
@@ -175,7 +177,7 @@ def find_heading(rows: Sequence[Sequence[str]], delimiter: str = ",") -> Heading
 
 
 def _is_comment(cells: Sequence[str], delimiter: str) -> bool:
-    """A line with # at its beginning, unless it has cells as a header: "#,name"."""
+    """A line that starts with #, unless it is a header such as "#,name"."""
     return bool(cells) and cells[0].startswith("#") and len([cell for cell in cells if cell]) <= 1 and (
         delimiter != NO_SEPARATOR or cells[0].startswith("# "))
 
@@ -184,22 +186,22 @@ def _has_names(top: Sequence[str], others: Sequence[Sequence[str]]) -> bool:
     """Whether a row has the names of the columns: no numbers, or a word above numbers."""
     if not any(map(is_value, top)):
         return any(cell and not _YEAR.fullmatch(cell) for cell in top) or not others
-    for place, cell in enumerate(top):
-        below = [cells[place] for cells in others if place < len(cells) and cells[place]]
+    for index, cell in enumerate(top):
+        below = [cells[index] for cells in others if index < len(cells) and cells[index]]
         if cell and not is_value(cell) and len(below) > 1 and all(map(is_value, below)):
             return True
     return False
 
 
 class Footer(NamedTuple):
-    """`start`: how many characters of the text stand before it."""
+    """`start`: its offset in the text, in characters."""
 
     start: int
     lines: list[str]
 
 
 def find_footer(text: str, delimiter: str) -> Footer | None:
-    """Notes below a table, behind an empty line, one cell each; the end of a fence. `text`: how a file ends."""
+    """Finds one-cell notes after an empty line below a table, or a closing code fence. `text`: the file's tail."""
     lines = text.splitlines(keepends=True)
     notes = 0
     for line in reversed(lines):
@@ -214,10 +216,10 @@ def find_footer(text: str, delimiter: str) -> Footer | None:
         notes += 1
     else:
         return None
-    found = lines[len(lines) - notes:]
-    if '"' in "".join(found) and "".join(found).count('"') % 2:
-        return None                                          # the end of a text of several lines
-    return Footer(len(text) - sum(map(len, found)), [line.strip().strip(delimiter) for line in found if line.strip()])
+    footer = lines[len(lines) - notes:]
+    if '"' in "".join(footer) and "".join(footer).count('"') % 2:
+        return None                                          # it is the end of a multi-line cell
+    return Footer(len(text) - sum(map(len, footer)), [line.strip().strip(delimiter) for line in footer if line.strip()])
 
 
 def is_total(cells: Sequence[str | None]) -> bool:

@@ -4,10 +4,10 @@
                                                            -> ingest   keys and records sorted, made tables at once
 
 A transaction holds its writes in memory, so it has a limit. A session without an open transaction may load more into an
-empty table: rows and index entries become finished tables of the store, past log and memtable, and appear all at once
-(storage/ingest.py). While commits wait for that moment, it is checked that the table and what its foreign keys point to
-have not changed since the load began; else the load fails and nothing is there. A node of a cluster has one log with
-the others and takes no finished tables: there such a load is several transactions.
+empty table: rows and index entries are written as finished tables of the store, bypassing log and memtable, and appear
+all at once (storage/ingest.py). At that moment, while commits wait, the load checks that the table and the parents of
+its foreign keys have not changed since it began; otherwise it fails and leaves nothing. A cluster node shares its log
+with the others and cannot ingest tables, so there such a load is several transactions.
 """
 from __future__ import annotations
 
@@ -42,10 +42,10 @@ if TYPE_CHECKING:
 
     from phantomdb.core.query.session import Session
 
-FEW_ROWS = 20_000                        # up to here a transaction is the better way
+FEW_ROWS = 20_000                        # up to this many, a transaction is the better way
 SORT_BYTES = 256 << 20                   # of rows and index entries in memory, all together
 BATCH_ROWS = 65_536
-KNOWN_PARENTS = 1_000_000                # keys of parents remembered, for each foreign key
+CACHED_PARENTS = 1_000_000               # parent keys cached for each foreign key
 
 
 def load(session: Session, table: str, data: Any, columns: Sequence[str] | None = None, *, schema: str = "public"
@@ -54,10 +54,10 @@ def load(session: Session, table: str, data: Any, columns: Sequence[str] | None 
     reader = reader_of(data)
     catalog = session.catalog
     database = catalog.database(session.name)
-    found = None if database is None else catalog.schema(database.id, schema)
-    if found is None:
+    namespace = None if database is None else catalog.schema(database.id, schema)
+    if namespace is None:
         raise UndefinedSchema(f'schema "{schema}" does not exist')
-    target = catalog.find([found.id], table)
+    target = catalog.find([namespace.id], table)
     if target is None:
         raise UndefinedTable(f'relation "{table}" does not exist; create=True makes it', table=table)
     if not isinstance(target, Table):
@@ -79,7 +79,7 @@ def reader_of(data: Any) -> pa.RecordBatchReader:
         raise DatatypeMismatch(f"a load takes Arrow data or a data frame, not {type(data).__name__}{more}")
     index: Any = getattr(data, "index", None)
     if type(index).__name__ == "RangeIndex" and index.name is not None:
-        data = data.reset_index()                            # else Arrow gets the column's first number only
+        data = data.reset_index()                            # or Arrow would get only the index's first number
     try:
         return pa.RecordBatchReader.from_stream(data if hasattr(data, "__arrow_c_stream__") else
                                                 pa.Table.from_pandas(data))
@@ -88,7 +88,7 @@ def reader_of(data: Any) -> pa.RecordBatchReader:
 
 
 def new_table(table: str, data: Any, columns: Sequence[str] | None, schema: str) -> tuple[Any, str]:
-    """(the data, which may be read once, the statement that makes a table for it). FeatureNotSupported."""
+    """(a one-time reader of the data, a CREATE TABLE statement for it). FeatureNotSupported."""
     from phantomdb.core.query.functions.quoting import quote_ident
     reader = reader_of(data)
     fields = columns_of(reader.schema)
@@ -99,46 +99,48 @@ def new_table(table: str, data: Any, columns: Sequence[str] | None, schema: str)
 
 def _arrow_batches(reader: Any, fields: Sequence[str], names: Sequence[str]) -> Iterator[Batch]:
     done = 0
-    places = [place for place, name in enumerate(reader.schema.names) if name in fields]
+    positions = [position for position, name in enumerate(reader.schema.names) if name in fields]
     for whole in reader:
         for start in range(0, whole.num_rows, BATCH_ROWS):
             batch = whole.slice(start, BATCH_ROWS)
-            yield Batch(names, [batch.column(place) for place in places], batch.num_rows, partial(_place, done + 1))
+            columns = [batch.column(position) for position in positions]
+            yield Batch(names, columns, batch.num_rows, partial(_locate, done + 1))
             done += batch.num_rows
 
 
-def _place(first: int, row: int) -> str:
+def _locate(first: int, row: int) -> str:
     return f"row {first + row}"
 
 
 def load_batches(session: Session, table: Table, names: Sequence[str], batches: Iterable[Batch]) -> int:
-    """Adds the rows of `batches`, each with the columns `names`, to the table; how many. Inside the session's
-    transaction, or else all at once. Errors as of INSERT; LimitExceeded: too much for a transaction."""
+    """Adds the rows of `batches`, each with the columns `names`, to the table and returns their number. Runs in the
+    session's transaction if one is open, else atomically. Errors as for INSERT; LimitExceeded: too much for a
+    transaction."""
     columns = _columns(table, names)
     if session.in_transaction:
         loaded = session.run(lambda rows: _insert(rows, table.id, columns, batches))
         session.engine.figures.note(table.id, loaded)
         return loaded
-    waiting, few, count = _stoppable(batches), [], 0
-    while count <= FEW_ROWS and (batch := next(waiting, None)) is not None:
+    pending, few, count = _stoppable(batches), [], 0
+    while count <= FEW_ROWS and (batch := next(pending, None)) is not None:
         few.append(batch)
         count += batch.row_count
-    whole = few if count <= FEW_ROWS else chain(few, waiting)
-    takes_tables = session.engine.store.replica is None      # a node's tables are made from the log that all share
+    whole = few if count <= FEW_ROWS else chain(few, pending)
+    takes_tables = session.engine.store.replica is None      # a node's tables come only from the shared log
     with _transaction(session):
-        is_free = count > FEW_ROWS and session.run(lambda rows: _may_ingest(rows, table.id), writes=False)
-        if not is_free:
+        may_ingest = count > FEW_ROWS and session.run(lambda rows: _may_ingest(rows, table.id), writes=False)
+        if not may_ingest:
             loaded = session.run(lambda rows: _insert(rows, table.id, columns, whole))
         elif takes_tables:
             loaded = session.run(lambda rows: _Ingest(session, rows, table.id, columns).run(whole))
-    if is_free and not takes_tables:
+    if may_ingest and not takes_tables:
         loaded = _load_in_parts(session, table.id, columns, whole)
     session.engine.figures.note(table.id, loaded)
     return loaded
 
 
 def _stoppable(batches: Iterable[Batch]) -> Iterator[Batch]:
-    """Until what runs here is to stop."""
+    """The same batches, with a check for cancellation before each."""
     for batch in batches:
         check()
         yield batch
@@ -159,7 +161,7 @@ def _columns(table: Table, names: Sequence[str]) -> list[Column]:
     """UndefinedColumn, DuplicateColumn, GeneratedColumn; FeatureNotSupported: a flexible table."""
     if table.is_flexible:
         raise FeatureNotSupported(f'loading into the collection "{table.name}"')
-    found = []
+    columns = []
     for name in names:
         column = table.column(name) or table.column(name.lower())        # as SQL reads names without quotes
         if column is None:
@@ -167,10 +169,10 @@ def _columns(table: Table, names: Sequence[str]) -> list[Column]:
                                   column=name)
         if column.generated is not None:
             raise GeneratedColumn(f'column "{name}" is a generated column', table=table.name, column=name)
-        if column in found:
+        if column in columns:
             raise DuplicateColumn(f'column "{name}" specified more than once', column=name)
-        found.append(column)
-    return found
+        columns.append(column)
+    return columns
 
 
 def _insert(rows: RowTransaction, number: int, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
@@ -179,9 +181,9 @@ def _insert(rows: RowTransaction, number: int, columns: Sequence[Column], batche
     count = 0
     try:
         for batch in batches:
-            lists = [values_of(data, column.type, batch.place)
+            lists = [values_of(data, column.type, batch.locate)
                      for data, column in zip(batch.columns, columns, strict=True)]
-            with _NamedRow(batch) as at:
+            with _RowInErrors(batch) as at:
                 for at.row, row in enumerate(_whole_rows(writer.layout, columns, lists, batch.row_count)):
                     count += writer.insert(row) is not None
         statement.finish()
@@ -192,8 +194,8 @@ def _insert(rows: RowTransaction, number: int, columns: Sequence[Column], batche
 
 
 def _load_in_parts(session: Session, number: int, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
-    """Into an empty table of a cluster, by one transaction after the other: others see the first rows before the last
-    are there. If one fails, the table is empty again, unless others have added rows."""
+    """Loads an empty table of a cluster in a series of transactions, so others see the first rows before the last. If
+    one fails, the table is emptied again, unless others have added rows."""
     loaded, size = 0, BATCH_ROWS
     try:
         for batch in batches:
@@ -225,16 +227,16 @@ def _take_back(rows: RowTransaction, number: int, count: int) -> None:
 
 def _whole_rows(layout: TableLayout, columns: Sequence[Column], lists: Sequence[list[Any]], count: int
                 ) -> Iterable[Row]:
-    """The rows of some columns, with DEFAULT in the others."""
-    given: list[Any] = [[DEFAULT] * count] * len(layout.table.columns)
+    """Whole rows from the values of some columns, with DEFAULT in the others."""
+    by_position: list[Any] = [[DEFAULT] * count] * len(layout.table.columns)
     for column, values in zip(columns, lists, strict=True):
-        given[layout.positions[column.id]] = values
-    return zip(*given, strict=True)
+        by_position[layout.positions[column.id]] = values
+    return zip(*by_position, strict=True)
 
 
 def load_accepted(session: Session, table: Table, names: Sequence[str], batch: Batch) -> dict[int, QueryError]:
-    """Adds those rows of a batch that nothing speaks against, in one transaction; the errors of the others. A foreign
-    key is checked at the end, and refuses the whole batch. Errors as of load_batches()."""
+    """Adds the valid rows of a batch in one transaction, and returns the errors of the others. Foreign keys are checked
+    at the end, and a violation rejects the whole batch. Errors as for load_batches()."""
     columns = _columns(table, names)
     refused: dict[int, QueryError] = {}
 
@@ -242,7 +244,7 @@ def load_accepted(session: Session, table: Table, names: Sequence[str], batch: B
         refused.clear()
         lists = []
         for data, column in zip(batch.columns, columns, strict=True):
-            values, errors = values_or_errors(data, column.type, batch.place)
+            values, errors = values_or_errors(data, column.type, batch.locate)
             lists.append(values)
             refused.update(errors)
         statement = RowStatement(rows)
@@ -262,21 +264,21 @@ def load_accepted(session: Session, table: Table, names: Sequence[str], batch: B
     return refused
 
 
-class _NamedRow:
-    """Puts the place of the row at hand in front of an error's message."""
+class _RowInErrors:
+    """Prefixes an error's message with the location of the current row."""
 
     def __init__(self, batch: Batch) -> None:
         self.batch, self.row = batch, 0
 
-    def __enter__(self) -> _NamedRow:
+    def __enter__(self) -> _RowInErrors:
         return self
 
     def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
         if isinstance(error, QueryError):
-            error.args = (f"{self.batch.place(self.row)}: {error}", *error.args[1:])
+            error.args = (f"{self.batch.locate(self.row)}: {error}", *error.args[1:])
 
 
-# -------------------------------------------------------------------- past the transaction
+# -------------------------------------------------------------------- ingestion, which bypasses the transaction
 
 def _may_ingest(rows: RowTransaction, number: int) -> bool:
     """Whether the table is empty and nothing about it needs to see its own new rows."""
@@ -285,7 +287,7 @@ def _may_ingest(rows: RowTransaction, number: int) -> bool:
     if any(trigger.is_block for trigger in layout.table.triggers):
         return False
     if any(other.first_interval is not None for other in (layout.keys, *(index.keys for index in layout.indexes))):
-        return False                     # equal ones have several keys
+        return False                     # equal intervals can have different keys
     if layout.expiry is not None or any(key.target == number or key.is_deferrable for key in keys):
         return False
     if any(rows.layout(key.target).expiry is not None for key in keys):
@@ -320,7 +322,7 @@ class _Ingest:
         return count
 
     def add(self, batch: Batch) -> int:
-        """Keys, records and index entries of a batch."""
+        """Adds the keys, records and index entries of a batch to the sorted runs."""
         rows = self.complete(batch)
         layout = self.layout
         if layout.writer is not None and not layout.indexes and not self.outgoing:
@@ -341,21 +343,21 @@ class _Ingest:
             entries = index.entries
             self.runs[index.index.id].add([pair for row, key in zip(rows, row_keys, strict=True)
                                            for pair in entries(row, key).items()])
-        for outgoing, known in self.outgoing:
-            self.require_parents(outgoing, known, rows, batch)
+        for outgoing, verified in self.outgoing:
+            self.require_parents(outgoing, verified, rows, batch)
         return len(rows)
 
     def complete(self, batch: Batch) -> Iterable[Row]:
-        """The rows with defaults and generated columns, checked by themselves; to be gone through once."""
+        """The rows with defaults and generated columns, after the per-row checks. The result can be iterated once."""
         layout, writer, count = self.layout, self.writer, batch.row_count
-        given: dict[int, list[Any]] = {
-            layout.positions[column.id]: values_of(data, column.type, batch.place)
+        supplied: dict[int, list[Any]] = {
+            layout.positions[column.id]: values_of(data, column.type, batch.locate)
             for data, column in zip(batch.columns, self.columns, strict=True)}
         generated = {position for position, _ in layout.generated}
         lists = []
         for position in range(len(self.table.columns)):
-            if position in given:
-                lists.append(given[position])
+            if position in supplied:
+                lists.append(supplied[position])
             elif position in generated:
                 lists.append([None] * count)
             else:
@@ -363,31 +365,31 @@ class _Ingest:
         rows: Iterable[Row] = zip(*lists, strict=True)
         if layout.generated or layout.checks or layout.triggers:
             completed = []
-            with _NamedRow(batch) as at:
+            with _RowInErrors(batch) as at:
                 for at.row, row in enumerate(rows):
                     completed.append(writer.completed(row))
             return completed
         for position in layout.not_null:
             if None in lists[position]:
-                with _NamedRow(batch) as at:
+                with _RowInErrors(batch) as at:
                     at.row = lists[position].index(None)
                     raise violations.not_null(self.table, position, tuple(values[at.row] for values in lists))
         return rows
 
-    def require_parents(self, outgoing: Outgoing, known: set[bytes], rows: Sequence[Row], batch: Batch) -> None:
+    def require_parents(self, outgoing: Outgoing, verified: set[bytes], rows: Sequence[Row], batch: Batch) -> None:
         """ForeignKeyViolation: a row has no parent. These reads are not recorded one by one, since check() covers the
         whole parent table."""
         keys = [outgoing.parent_key(row) for row in rows]
-        new_keys = [key for key in set(keys) - known if key]
+        new_keys = [key for key in set(keys) - verified if key]
         parents = self.rows.space.multi_get(new_keys)
         missing = {key for key, parent in zip(new_keys, parents, strict=True) if parent is None}
-        with _NamedRow(batch) as at:
+        with _RowInErrors(batch) as at:
             for at.row, (key, row) in enumerate(zip(keys, rows, strict=True)):
                 if key == b"" or key in missing:
                     outgoing.verify(row)
-        if len(known) > KNOWN_PARENTS:
-            known.clear()
-        known.update(new_keys)
+        if len(verified) > CACHED_PARENTS:
+            verified.clear()
+        verified.update(new_keys)
 
     def pairs(self) -> Iterator[Pair]:
         """All keys in order. UniqueViolation."""
@@ -405,7 +407,7 @@ class _Ingest:
                 yield pair
 
     def check(self) -> None:
-        """Just before the rows become visible, while commits wait. RetryableConflict; the load is to stop."""
+        """Runs just before the rows become visible, while commits wait. RetryableConflict, or a cancellation."""
         check()
         engine = self.session.engine.store.engine
         rows, catalog = KeySpace(engine, ROWS_PREFIX), KeySpace(engine, CATALOG_PREFIX)
@@ -415,7 +417,7 @@ class _Ingest:
             parent = self.rows.layout(key.target)
             ranges += [parent.range(), *((index.keys.start, index.keys.stop) for index in parent.indexes)]
             fences.append(fence_key(key.target))
-        # who has written to a table and has not ended holds its fence, if he is at "read committed"
+        # an open READ COMMITTED transaction that has written to a table holds its fence
         if any(rows.changed_since(self.snapshot, start, stop) for start, stop in ranges) or any(
                 catalog.changed_since(self.snapshot, fence, fence + b"\0")
                 or engine.holder(bytes((CATALOG_PREFIX,)) + fence) for fence in fences):

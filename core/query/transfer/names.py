@@ -32,7 +32,7 @@ class Name:
 
 
 def find(sql: Any, name: Name) -> tuple[Name, Table] | None:
-    """The table, and what it is called. `sql`: a session of SQL."""
+    """The table and its actual name. `sql`: a SQL session."""
     for spelling in (name, Name(name.schema.lower(), name.name.lower())):
         table = sql.session.catalog.find_table(sql.session.name, spelling.schema, spelling.name)
         if table is not None:
@@ -41,13 +41,13 @@ def find(sql: Any, name: Name) -> tuple[Name, Table] | None:
 
 
 def selection(sql: Any, what: str) -> str:
-    """The query for a table or a query. A table comes without its generated columns, which an import makes again; a
-    view with all of its columns, a collection with its known fields and each document whole."""
+    """The query that exports a table or a query. A table is exported without its generated columns, which an import
+    recomputes; a view with all its columns; a collection with its known fields and each whole document."""
     if _QUERY.match(what):
         return what
     name = Name.parse(what)
-    found = find(sql, name)
-    if found is None or found[1].is_flexible:
-        return f"SELECT * FROM {name if found is None else found[0]}"
-    names = [quote_ident(column.name) for column in found[1].columns if column.generated is None]
-    return f"SELECT {', '.join(names)} FROM {found[0]}"
+    match = find(sql, name)
+    if match is None or match[1].is_flexible:
+        return f"SELECT * FROM {name if match is None else match[0]}"
+    names = [quote_ident(column.name) for column in match[1].columns if column.generated is None]
+    return f"SELECT {', '.join(names)} FROM {match[0]}"

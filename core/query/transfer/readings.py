@@ -1,28 +1,25 @@
-"""How the columns of a file are read: which type, which spelling, which words mean that there is no value.
+"""Decides how the columns of a file are read: their types, their spellings, and the words that stand for NULL.
 
-A column by itself may not tell: 1.500 is a thousandth of what it is beside 0,25, and 01/02/2024 is a day in February
-if the next column has 31/12/2024. So all columns are looked at together. What is certain happens; what was guessed is
-said; what nothing in the file decides is asked for.
+One column alone may be ambiguous: 1.500 is 1500 next to 0,25, and 01/02/2024 is in February if the next column has
+31/12/2024. So all columns are considered together. A guess produces a note; if nothing in the file decides, an error
+asks the user for an option.
 """
 from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from phantomdb.core.query.errors import AmbiguousFile
-from phantomdb.core.query.transfer.discovery import NOT_A_NUMBER, NOTHING, Column, first, texts_of, without_nothing
+from phantomdb.core.query.transfer.discovery import NOT_A_NUMBER, NULL_WORDS, Column, first, texts_of, without_nulls
 from phantomdb.core.query.transfer.spellings import COMMA, DATES, DAY_FIRST, NUMBERS, POINT, Spelling
 from phantomdb.core.query.transfer.values import Batch
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NUMERIC, TEXT, Kind, Type
 
-if TYPE_CHECKING:
-    pass
-
 _OF_DATES = re.compile(r"(^|[\W_])(dates?|datum|fecha|day|tag|jour|dia|time|timestamp|ts|when|start|end|begin|from|"
                        r"until|due|joined|born|created|updated|modified|at|on)([\W_]|$)|(?-i:[a-z](At|On|Date|Time)$)",
                        re.IGNORECASE)
-# Days since 1899-12-30, with a part of the last one; seconds and milliseconds since 1970.
+# Days since 1899-12-30, possibly with a fraction; seconds and milliseconds since 1970.
 _COUNTED = re.compile(r"[2-7]\d{4}(\.\d+)?|1\d{9}(\.\d+)?|1\d{12}", re.ASCII)
 _ROUNDED = re.compile(r"\d([.,]\d+)?E\+(0[89]|[1-9]\d)", re.ASCII)
 _NO_FRACTION = re.compile(r"\.0*$")
@@ -31,25 +28,26 @@ _NUMBERS = (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
 
 
 class Reading(NamedTuple):
-    """`spelling` None: as it stands."""
+    """If `spelling` is None, the text is read as it is."""
 
     type: Type
     spelling: Spelling | None = None
-    nothing: tuple[str, ...] = ()
+    nulls: tuple[str, ...] = ()
 
     def texts(self, data: Any) -> Any:
-        """A column as our casts read it. What is spelled otherwise is marked, so that they refuse it."""
+        """A column in the spelling that our casts read. A date in the wrong spelling is marked, so that they reject
+        it."""
         import pyarrow as pa
         import pyarrow.compute as pc
-        if not (self.nothing or self.spelling):
+        if not (self.nulls or self.spelling):
             return data
         if isinstance(data, list):
-            return [value if value.__class__ is not str else None if value in self.nothing else self.text(value)
+            return [value if value.__class__ is not str else None if value in self.nulls else self.text(value)
                     for value in data]
         if data.type != pa.string():
             return data
-        if self.nothing:
-            data = pc.if_else(pc.is_in(data, pa.array(self.nothing, pa.string())), None, data)
+        if self.nulls:
+            data = pc.if_else(pc.is_in(data, pa.array(self.nulls, pa.string())), None, data)
         if self.spelling is None:
             return data
         encoded = data.dictionary_encode()
@@ -67,19 +65,19 @@ class Reading(NamedTuple):
         return text if read is None else read
 
 
-class KnownColumn(Column):
-    """One that goes into a table that is there. Its type is known; how the values are spelled most of them tell."""
+class TypedColumn(Column):
+    """A column that goes into an existing table. Its type is known; the majority of its values decides the spelling."""
 
-    def __init__(self, target: Type, words: Sequence[str] = NOTHING) -> None:
+    def __init__(self, target: Type, words: Sequence[str] = NULL_WORDS) -> None:
         if target.kind in (Kind.FLOAT, Kind.DECIMAL):
             words = [word for word in words if word not in NOT_A_NUMBER]
         super().__init__(words)
         self.target = target
         self.counts = dict.fromkeys(DATES if target.kind in _DATED else NUMBERS if target.kind in _NUMBERS else (), 0)
-        self.ways = {}
-        self.is_plain = True                                 # so far all is spelled as our casts read it
+        self.spellings = {}
+        self.is_plain = True                                 # all values so far are spelled as our casts read them
 
-    def add(self, data: Any, place: Callable[[int], str]) -> None:
+    def add(self, data: Any, locate: Callable[[int], str]) -> None:
         import pyarrow as pa
         if self.target.kind in (Kind.TEXT, Kind.JSON, Kind.BYTES, Kind.ARRAY, Kind.ANY):
             return
@@ -87,16 +85,16 @@ class KnownColumn(Column):
         if data.type != pa.string():
             return
         values = data.drop_null()
-        rest = without_nothing(values, self.known_words)
+        rest = without_nulls(values, self.null_words)
         if len(rest) < len(values):
-            self.note_nothing(values, data, place)
+            self.note_nulls(values, data, locate)
         if not len(rest) or not self.counts:
             return
         trial = Column()
-        is_fitting = trial.fit(rest, data, place) and trial.plain_type() is not TEXT and not trial.differing
+        is_fitting = trial.fit(rest, data, locate) and trial.plain_type() is not TEXT and not trial.differing
         if is_fitting and (self.target.kind is not Kind.INT or trial.plain_type() in (INT, BIGINT)):
             for spelling in self.counts:
-                self.counts[spelling] += len(rest) * (spelling in trial.ways)
+                self.counts[spelling] += len(rest) * (spelling in trial.spellings)
             return
         self.is_plain = False
         distinct = rest.unique().to_pylist()
@@ -106,7 +104,7 @@ class KnownColumn(Column):
         one, other = read
         for text in distinct:
             if one[text] != other[text] and None not in (one[text], other[text]):
-                self.differing.setdefault(next(iter(self.counts)).option, first(data, text, place))
+                self.differing.setdefault(next(iter(self.counts)).option, first(data, text, locate))
                 break
 
     def possible_spellings(self, spellings: Sequence[Spelling]) -> list[Spelling]:
@@ -114,8 +112,8 @@ class KnownColumn(Column):
         return [spelling for spelling in spellings if most and self.counts.get(spelling) == most]
 
 
-class Chosen(NamedTuple):
-    """What a user said of all columns; None: nothing."""
+class Hints(NamedTuple):
+    """The user's options for all columns; None: not specified."""
 
     decimal: str | None = None
     dates: str | None = None
@@ -123,39 +121,39 @@ class Chosen(NamedTuple):
 
 
 def _spellings(column: Column, spellings: Sequence[Spelling]) -> list[Spelling]:
-    if isinstance(column, KnownColumn):
+    if isinstance(column, TypedColumn):
         return column.possible_spellings(spellings)
-    return [spelling for spelling in spellings if spelling in column.ways]
+    return [spelling for spelling in spellings if spelling in column.spellings]
 
 
 class Decision:
-    """All columns of a file. AmbiguousFile."""
+    """The readings of all columns of a file. AmbiguousFile."""
 
-    def __init__(self, names: Sequence[str], columns: Sequence[Column], chosen: Chosen,
+    def __init__(self, names: Sequence[str], columns: Sequence[Column], hints: Hints,
                  option: Callable[[str, str], str]) -> None:
-        self.names, self.columns, self.chosen, self.option = names, columns, chosen, option
+        self.names, self.columns, self.hints, self.option = names, columns, hints, option
         self.notes: list[str] = []
-        self.decimal = self.decided(NUMBERS, chosen.decimal)
-        self.dates = self.decided(DATES, chosen.dates)
+        self.decimal = self.decided(NUMBERS, hints.decimal)
+        self.dates = self.decided(DATES, hints.dates)
         self.readings = [self.reading(name, column) for name, column in zip(names, columns, strict=True)]
-        self.tell_nothing()
+        self.note_null_words()
 
-    def decided(self, spellings: Sequence[Spelling], said: str | None) -> Spelling | None:
-        """What was said, or what those columns have that leave no choice. None: nothing decides."""
-        if said is not None:
-            return next(spelling for spelling in spellings if spelling.value == said)
-        known = {only[0] for column in self.columns if len(only := _spellings(column, spellings)) == 1}
-        return known.pop() if len(known) == 1 else None
+    def decided(self, spellings: Sequence[Spelling], hint: str | None) -> Spelling | None:
+        """The user's choice, or else the spelling on which all unambiguous columns agree. None: undecided."""
+        if hint is not None:
+            return next(spelling for spelling in spellings if spelling.value == hint)
+        certain = {only[0] for column in self.columns if len(only := _spellings(column, spellings)) == 1}
+        return certain.pop() if len(certain) == 1 else None
 
     def reading(self, name: str, column: Column) -> Reading:
-        nothing = tuple(column.nothing) if column.possible or isinstance(column, KnownColumn) else ()
-        if isinstance(column, KnownColumn):
+        nulls = tuple(column.nulls) if column.possible or isinstance(column, TypedColumn) else ()
+        if isinstance(column, TypedColumn):
             spellings = DATES if column.target.kind in _DATED else NUMBERS
             if column.is_plain or (not column.differing and not _spellings(column, spellings)):
-                return Reading(column.target, None, nothing)
-            return Reading(column.target, self.spelling(name, column, spellings), nothing)
+                return Reading(column.target, None, nulls)
+            return Reading(column.target, self.spelling(name, column, spellings), nulls)
         plain = column.plain_type()
-        if plain is not TEXT and not (column.differing and COMMA in column.ways):
+        if plain is not TEXT and not (column.differing and COMMA in column.spellings):
             if plain is BOOL and len(column.letters) == 1 and column.letters <= {"t", "f"}:
                 self.notes.append(f'column {name}: "{min(column.letters)}" is read as boolean '
                                   f"({self.option('type', f'{name}=text')} keeps it)")
@@ -165,19 +163,19 @@ class Decision:
             if _ROUNDED.fullmatch(column.start):
                 self.notes.append(f"column {name} has numbers as {column.start}: spreadsheets write long ones so, and "
                                   "their last digits are lost")
-            return Reading(plain, None, nothing)
+            return Reading(plain, None, nulls)
         for spellings in (NUMBERS, DATES) if column.possible else ():
             if _spellings(column, spellings):
                 spelling = self.spelling(name, column, spellings)
-                types = column.ways.get(spelling) if spelling in column.ways else None
-                if types is None:                            # what was said does not fit
+                types = column.spellings.get(spelling) if spelling in column.spellings else None
+                if types is None:                            # the user's choice does not fit
                     break
-                return Reading(types[0], None if spelling is POINT and plain is not TEXT else spelling, nothing)
+                return Reading(types[0], None if spelling is POINT and plain is not TEXT else spelling, nulls)
         if column.misfit is not None:
             self.notes.append(f"column {name} is text, though most of it looks otherwise: {column.misfit} "
                               f"({self.option('null', column.misfit.text[:20])} if that means no value)")
         elif column.day is not None:
-            self.notes.append(f"column {name} is text: {column.day}, which is read as no date")
+            self.notes.append(f"column {name} is text: {column.day}, which cannot be read as a date")
         elif column.unit is not None:
             self.notes.append(f"column {name} is text: {column.unit}, a number with its unit")
         elif column.quoted is not None:
@@ -189,23 +187,23 @@ class Decision:
         return Reading(plain)
 
     def spelling(self, name: str, column: Column, spellings: Sequence[Spelling]) -> Spelling:
-        """The one that the column, the user or the other columns say."""
-        there = _spellings(column, spellings)
+        """The spelling that the user, the column itself or the other columns imply."""
+        possible = _spellings(column, spellings)
         decided = self.decimal if spellings is NUMBERS else self.dates
-        said = self.chosen.decimal if spellings is NUMBERS else self.chosen.dates
-        if said is not None and decided is not None:
+        hint = self.hints.decimal if spellings is NUMBERS else self.hints.dates
+        if hint is not None and decided is not None:
             return decided
-        differing = column.differing.get(there[0].option)
-        if len(there) == 1 or differing is None:
-            return there[0]
-        one, other = there
-        if decided is None and spellings is NUMBERS and self.chosen.delimiter == ",":
+        differing = column.differing.get(possible[0].option)
+        if len(possible) == 1 or differing is None:
+            return possible[0]
+        one, other = possible
+        if decided is None and spellings is NUMBERS and self.hints.delimiter == ",":
             decided = POINT
         elif decided is None and spellings is DATES and self.decimal is COMMA:
             decided = DAY_FIRST
         if decided is None:
             raise AmbiguousFile(
-                f'{differing.place}: "{differing.text}" in column {name} may have {one.words} or {other.words}, and '
+                f'{differing.location}: "{differing.text}" in column {name} may have {one.words} or {other.words}, and '
                 f"nothing in the file decides it: say {self.option(one.option, one.value)} or "
                 f"{self.option(other.option, other.value)}")
         if not (spellings is NUMBERS and column.plain_type() is not TEXT and decided is POINT):
@@ -214,11 +212,11 @@ class Decision:
                               f"({self.option(against.option, against.value)} says otherwise)")
         return decided
 
-    def tell_nothing(self) -> None:
-        """One line for all words that are read as no value."""
+    def note_null_words(self) -> None:
+        """Adds a note for each word that is read as NULL."""
         words: dict[str, list[str]] = {}
         for name, reading in zip(self.names, self.readings, strict=True):
-            for word in reading.nothing:
+            for word in reading.nulls:
                 if word and word != "\\N":
                     words.setdefault(word, []).append(name)
         for word, names in words.items():
@@ -229,4 +227,4 @@ class Decision:
 def read_batches(batches: Iterable[Batch], readings: Sequence[Reading]) -> Iterator[Batch]:
     for batch in batches:
         columns = [reading.texts(data) for reading, data in zip(readings, batch.columns, strict=True)]
-        yield Batch(batch.names, columns, batch.row_count, batch.place)
+        yield Batch(batch.names, columns, batch.row_count, batch.locate)

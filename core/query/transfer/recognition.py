@@ -1,9 +1,10 @@
-"""What a file is: its compression, its kind and its encoding. What comes out is plain, in UTF-8 where it is text.
+"""Detects a file's compression, format and encoding, and provides it uncompressed, with text in UTF-8.
 
     trips.csv.gz  -->  trips.csv in Windows-1252  -->  the same in UTF-8
 
-Beginnings and byte order marks are certain. Text without a mark is UTF-8 if all of it can be; else its encoding is
-guessed, and that is said. Each step that changes a file writes it to a temporary one, since most kinds are read twice.
+Magic numbers and byte order marks are trusted. Text without a mark is UTF-8 if all of it is valid; otherwise the
+encoding is guessed, with a note. Each step that changes a file writes a temporary one, since most formats are read
+twice.
 """
 from __future__ import annotations
 
@@ -53,13 +54,13 @@ GUESSED_FROM = 1 << 16                   # bytes of lines that are not ASCII
 
 
 class Recognized(NamedTuple):
-    """`path`: of the file as it is read. `name`: without what its compression put behind it."""
+    """`path`: of the file to read. `name`: without the suffix of its compression."""
 
     path: str
     kind: str
     name: str
     notes: list[str]
-    has_escapes: bool                    # a backslash stands before quotes within cells
+    has_escapes: bool                    # quotes inside cells are escaped with a backslash
 
 
 @contextmanager
@@ -91,7 +92,7 @@ def kind_of(path: str, name: str) -> str:
             try:
                 head = source.read(4096)
             except _DAMAGED:
-                pass                                         # whoever reads all of it will say so
+                pass                                         # reading the whole file will report it
     return _kind(head, _plain_name(name))
 
 
@@ -106,9 +107,9 @@ def _plain_name(name: str) -> str:
 # -------------------------------------------------------------------- compression
 
 def _temporary(stack: ExitStack, folder: str | None) -> tuple[IO[bytes], str]:
-    """A file without a name, so that nothing stays when the program is killed, and its path."""
-    made = tempfile.TemporaryFile(dir=folder)  # noqa: SIM115 - closed by the stack
-    file = cast("IO[bytes]", stack.enter_context(made))
+    """An unlinked file, so that nothing is left behind if the program is killed, and its path."""
+    temporary = tempfile.TemporaryFile(dir=folder)  # noqa: SIM115 - closed by the stack
+    file = cast("IO[bytes]", stack.enter_context(temporary))
     return file, f"/proc/self/fd/{file.fileno()}"
 
 
@@ -130,7 +131,7 @@ def _unpacked(path: str, name: str, new_file: NewFile) -> tuple[str, str]:
         try:
             with zipfile.ZipFile(path) as archive, archive.open(member) as inner:
                 shutil.copyfileobj(inner, target, BLOCK_BYTES)
-        except (*_DAMAGED, RuntimeError, NotImplementedError) as error:      # it has a password, or a method of its own
+        except (*_DAMAGED, RuntimeError, NotImplementedError) as error:      # a password, or an unknown method
             raise BadFileFormat(f"the ZIP archive cannot be unpacked: {error}") from None
         target.flush()
         return _unpacked(unpacked, member.filename, new_file)
@@ -167,7 +168,7 @@ def _only_member(path: str) -> zipfile.ZipInfo | None:
 # -------------------------------------------------------------------- kinds
 
 def _kind(head: bytes, name: str) -> str:
-    """By its beginning, else by its name, else by what the text looks like."""
+    """Decides by the magic number, else by the name, else by what the text looks like."""
     for magic, what in _OTHERS.items():
         if head.startswith(magic):
             raise BadFileFormat(f"this is {what}")
@@ -177,8 +178,8 @@ def _kind(head: bytes, name: str) -> str:
         if head.startswith(magic):
             return kind
     if len(_CONTROLS.findall(head)) > len(head) // 20 and not _is_wide(head):
-        raise BadFileFormat("this is no text, nor of another kind that can be read: CSV, JSON, Parquet, Arrow, "
-                            "workbooks, databases of SQLite")
+        raise BadFileFormat("this is neither text nor another format that can be read: CSV, JSON, Parquet, Arrow, "
+                            "workbooks, SQLite databases")
     text = _start(head)
     if re.match(r"\s*<(!doctype html|html|table|\?xml)", text, re.IGNORECASE):
         raise BadFileFormat("this is a web page or XML, whatever it is called: open it in a spreadsheet, and save it "
@@ -206,18 +207,18 @@ def _start(head: bytes) -> str:
 
 def _plain_text(path: str, head: bytes, encoding: str | None, new_file: NewFile, notes: list[str],
                 option: Callable[[str, str], str]) -> tuple[str, bool]:
-    """(the path of it in UTF-8, whether backslashes stand before quotes)"""
-    mark = next((found for bom, found in _MARKS if head.startswith(bom)), None)
-    found = mark or (None if encoding is None else encoding_named(encoding, is_any=True)) or _without_mark(head)
-    if found in (None, "utf-8"):
-        survey = _Survey(path, is_said=found is not None)
+    """(the path of the text in UTF-8, whether quotes are escaped with backslashes)"""
+    mark = next((name for bom, name in _MARKS if head.startswith(bom)), None)
+    actual = mark or (None if encoding is None else encoding_named(encoding, is_any=True)) or _without_mark(head)
+    if actual in (None, "utf-8"):
+        survey = _Survey(path, is_declared=actual is not None)
         if survey.is_utf8:
             return path, survey.has_escapes
-        found = guessed(bytes(survey.foreign))
-        notes.append(f"the file is not UTF-8, and is read as {_shown(found)} "
+        actual = guessed(bytes(survey.foreign))
+        notes.append(f"the file is not UTF-8, and is read as {_display_name(actual)} "
                      f"({option('encoding', 'NAME')} says otherwise)")
     target, plain = new_file()
-    decoder = codecs.getincrementaldecoder(found or "")()
+    decoder = codecs.getincrementaldecoder(actual or "")()
     lines = 1
     with opened(path) as file:
         while True:
@@ -226,17 +227,17 @@ def _plain_text(path: str, head: bytes, encoding: str | None, new_file: NewFile,
                 text = decoder.decode(data, final=not data)
             except UnicodeDecodeError as error:
                 line = lines + data[:error.start].count(b"\n")
-                raise CharacterNotInRepertoire(f"line {line}: the file is not in {found}") from None
+                raise CharacterNotInRepertoire(f"line {line}: the file is not in {actual}") from None
             lines += text.count("\n")
             target.write(text.encode("utf-8", "surrogatepass"))
             if not data:
                 break
     target.flush()
-    return plain, _Survey(plain, is_said=True).has_escapes
+    return plain, _Survey(plain, is_declared=True).has_escapes
 
 
 def _without_end(path: str, new_file: NewFile) -> str:
-    """DOS ended texts with a character, 26."""
+    """Strips the end-of-file character of DOS, 26."""
     with opened(path) as file:
         size = file.seek(0, 2)
         file.seek(max(0, size - 1))
@@ -251,7 +252,7 @@ def _without_end(path: str, new_file: NewFile) -> str:
 
 
 def _without_lines(path: str, new_file: NewFile) -> str:
-    """A table that was printed, as cells."""
+    """Converts a drawn table to CSV."""
     with opened(path) as file:
         if as_cells(file.read(4096).decode("utf-8", "replace")) is None:
             return path
@@ -263,12 +264,12 @@ def _without_lines(path: str, new_file: NewFile) -> str:
     return plain
 
 
-def _shown(encoding: str) -> str:
+def _display_name(encoding: str) -> str:
     return encoding.replace("cp125", "Windows-125")
 
 
 def _without_mark(head: bytes) -> str | None:
-    """UTF-16 of mostly Latin text has a zero in each second byte."""
+    """UTF-16 of mostly Latin text has a zero in every second byte."""
     if b"\0" not in head:
         return None
     even, odd = head[::2].count(0), head[1::2].count(0)
@@ -278,9 +279,9 @@ def _without_mark(head: bytes) -> str | None:
 
 
 class _Survey:
-    """What only the whole text tells."""
+    """One pass over the whole text: whether it is UTF-8, and whether it has escapes."""
 
-    def __init__(self, path: str, *, is_said: bool) -> None:
+    def __init__(self, path: str, *, is_declared: bool) -> None:
         self.is_utf8, self.has_escapes = True, False
         self.foreign = bytearray()                           # lines that are not ASCII
         decoder = codecs.getincrementaldecoder("utf-8")()
@@ -293,10 +294,10 @@ class _Survey:
                     try:
                         decoder.decode(data)
                     except UnicodeDecodeError as error:
-                        if is_said or not is_ascii or _has_utf8(data):
+                        if is_declared or not is_ascii or _has_utf8(data):
                             line = lines + data[:error.start].count(b"\n")
                             raise CharacterNotInRepertoire(
-                                f"line {line}: invalid byte sequence for encoding UTF8, in which the rest is") from None
+                                f"line {line}: invalid byte sequence for encoding UTF8, which the rest is in") from None
                         self.is_utf8 = False
                     is_ascii = False
                 if not self.is_utf8 and len(self.foreign) < GUESSED_FROM:
@@ -307,6 +308,6 @@ class _Survey:
 
 
 def _has_utf8(data: bytes) -> bool:
-    """Whether letters of UTF-8 are in it, more than chance puts there."""
+    """Whether it has more multi-byte UTF-8 sequences than chance would explain."""
     pairs = len(re.findall(rb"[\xc3-\xf4][\x80-\xbf]+", data))
     return pairs > 2 and pairs > 0.7 * len(re.findall(rb"[\x80-\xff]+", data))

@@ -1,7 +1,7 @@
-"""Pairs of bytes in, in any order; out in the order of their keys, with bounded memory.
+"""An external sort of pairs of bytes by key, with bounded memory.
 
-Up to a limit they stay in memory; beyond it sorted runs go to a temporary file, which are merged at the end. Runs that
-follow one another, as of a file that is in order already, are read one after the other.
+Pairs stay in memory up to a limit; beyond it, sorted runs go to a temporary file and are merged at the end. Runs that
+do not overlap, as from a file that is already sorted, are simply read in turn.
 """
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class SortedRuns:
         self._pairs: list[Pair] = []
         self._bytes = 0
         self._file: IO[bytes] | None = None
-        self._runs: list[list[tuple[int, int]]] = []             # (place, length) of the chunks of each
+        self._runs: list[list[tuple[int, int]]] = []             # (offset, length) of each run's chunks
         self._edges: list[tuple[bytes, bytes]] = []              # first and last key of each
         self._encoder = msgspec.msgpack.Encoder()
         self._decoder = msgspec.msgpack.Decoder(list[tuple[bytes, bytes]])
@@ -35,7 +35,7 @@ class SortedRuns:
         if not pairs:
             return
         self._pairs += pairs
-        # of a sample: pairs of one table are much alike
+        # a sample suffices: the pairs of one table are much alike
         sample = pairs[::max(1, len(pairs) // 64)]
         size = sum(len(key) + len(value) for key, value in sample) // len(sample)
         self._bytes += len(pairs) * (size + PAIR_BYTES)
@@ -69,8 +69,8 @@ class SortedRuns:
 
     def _read(self, chunks: Sequence[tuple[int, int]]) -> Iterator[Pair]:
         assert self._file is not None
-        for place, length in chunks:
-            self._file.seek(place)
+        for offset, length in chunks:
+            self._file.seek(offset)
             yield from self._decoder.decode(self._file.read(length))
 
     def close(self) -> None:

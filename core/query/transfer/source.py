@@ -1,12 +1,12 @@
-"""The one way in for files whose form nobody said: import, COPY with FORMAT auto, load() of a path.
+"""Opens a file whose format is not stated: for import, COPY with FORMAT auto, and load() of a path.
 
     with opened_source("trips.csv.gz", Form()) as source:
         source.names                     as the file has them
-        source.look()                    all of it: types, spellings, words for nothing
-        source.notes                     what was guessed, each with the option that says otherwise
+        source.look()                    reads all of it: types, spellings, words for NULL
+        source.notes                     what was guessed, each with the option that overrides it
         source.batches()                 rows, as our casts read them
 
-What is certain happens without a word. AmbiguousFile asks for what nothing in the file decides.
+Only guesses produce notes. If nothing in the file decides a question, AmbiguousFile asks for an option.
 """
 from __future__ import annotations
 
@@ -20,27 +20,27 @@ from urllib.parse import quote
 from phantomdb.core.query.errors import AmbiguousFile, BadFileFormat, InvalidParameterValue
 from phantomdb.core.query.transfer import columnar_files, csv_files, files, json_files, layouts
 from phantomdb.core.query.transfer.batches import batches_of, header_of
-from phantomdb.core.query.transfer.discovery import NOTHING, Column
-from phantomdb.core.query.transfer.files import FileFormat, Report, opened, place_of, spooled
+from phantomdb.core.query.transfer.discovery import NULL_WORDS, Column
+from phantomdb.core.query.transfer.files import FileFormat, Report, location_of, opened, spooled
 from phantomdb.core.query.transfer.json_layouts import Layout, find_layout
-from phantomdb.core.query.transfer.readings import Chosen, Decision, KnownColumn, Reading, read_batches
+from phantomdb.core.query.transfer.readings import Decision, Hints, Reading, TypedColumn, read_batches
 from phantomdb.core.query.transfer.recognition import Recognized, recognized
 from phantomdb.core.query.transfer.values import Batch, column_type
 from phantomdb.core.values import BYTES, Type
 
 KINDS = ("csv", "jsonl", "parquet", "arrow", "excel", "text")
-TAIL_BYTES = 1 << 16                     # in which notes below a table are looked for
+TAIL_BYTES = 1 << 16                     # searched for a footer
 Option = Callable[[str, str], str]
 
 
 @dataclass(frozen=True, slots=True)
 class Form:
-    """What a user says of a file; None: it is found out."""
+    """The user's options for a file; None: detect it."""
 
     kind: str | None = None
     delimiter: str | None = None
     quote: str | None = None
-    null: str | None = None              # the one word for no value
+    null: str | None = None              # the only word for NULL
     header: bool | None = None
     encoding: str | None = None
     skip: int | None = None              # lines above the table; 0: all lines are rows, the empty ones too
@@ -52,10 +52,10 @@ class Form:
         """InvalidParameterValue."""
         if self.skip is not None and self.skip < 0:
             raise InvalidParameterValue("skip is a number of lines")
-        for name, value, known in (("format", self.kind, KINDS), ("decimal", self.decimal, (".", ",")),
-                                   ("dates", self.dates, ("dmy", "mdy"))):
-            if value is not None and value not in known:
-                raise InvalidParameterValue(f'"{value}" is no value of {name}: say {" or ".join(known)}')
+        for name, value, choices in (("format", self.kind, KINDS), ("decimal", self.decimal, (".", ",")),
+                                     ("dates", self.dates, ("dmy", "mdy"))):
+            if value is not None and value not in choices:
+                raise InvalidParameterValue(f'"{value}" is not a valid value of {name}: say {" or ".join(choices)}')
 
 
 def option_of_copy(name: str, value: str) -> str:
@@ -69,7 +69,7 @@ def option_of_load(name: str, value: str) -> str:
 
 
 def option_of_request(name: str, value: str) -> str:
-    """A parameter of POST /import, as it stands in an address."""
+    """A parameter of POST /import, as it is written in a URL."""
     return f"{name}={({'yes': 'true', 'no': 'false'} if name == 'header' else {}).get(value) or quote(value, safe='')}"
 
 
@@ -87,74 +87,74 @@ OPTIONS = {"command": option_of_command, "copy": option_of_copy, "load": option_
 
 @contextmanager
 def opened_source(file: str | IO[bytes], form: Form, *, name: str = "", option: Option = option_of_command,
-                  folder: str | None = None) -> Iterator[Source]:
-    """`file`: a path, or what is left of an open file. `folder`: for temporary ones. BadFileFormat,
+                  folder: str | None = None) -> Iterator[SourceFile]:
+    """`file`: a path, or an open file of which the rest is read. `folder`: for temporary files. BadFileFormat,
     CharacterNotInRepertoire, FileMissing."""
     with (nullcontext(file) if isinstance(file, str) else spooled(file, folder)) as path, recognized(
-            path, name or path, form.kind, form.encoding, option, folder) as found:
-        if found.kind == "sql":
-            raise BadFileFormat("this is a script of SQL, and no table: `phantomdb import DIR FILE` runs it")
-        yield _SOURCES[found.kind](found, form, option)
+            path, name or path, form.kind, form.encoding, option, folder) as detected:
+        if detected.kind == "sql":
+            raise BadFileFormat("this is a SQL script, not a table: `phantomdb import DIR FILE` runs it")
+        yield _SOURCES[detected.kind](detected, form, option)
 
 
-class Source:
-    """A file of which it is known how it is written. `names`: as the file has them, without blanks around them; those
-    of columns without a name are empty. `is_named`: whether they are the file's own."""
+class SourceFile:
+    """A file whose format is known. `names`: as in the file, stripped of blanks; empty for columns without a name.
+    `is_named`: whether the file has names at all."""
 
     names: list[str]
     is_named = True
 
-    def __init__(self, found: Recognized, form: Form, option: Option) -> None:
-        self.path, self.kind, self.form, self.option = found.path, found.kind, form, option
-        self.notes = list(found.notes)
+    def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
+        self.path, self.kind, self.form, self.option = detected.path, detected.kind, form, option
+        self.notes = list(detected.notes)
         self.readings: list[Reading] = []
 
     def rows(self, report: Report | None) -> Iterator[Batch]:
-        """All columns, as they stand."""
+        """The rows with all columns, unconverted."""
         raise NotImplementedError
 
     def look(self, report: Report | None = None, targets: Sequence[Type | None] | None = None) -> list[Type]:
-        """Goes through the whole file and returns the types of its columns. `targets`: those that are known.
-        AmbiguousFile."""
+        """Reads the whole file and returns the types of its columns. `targets`: their types where these are already
+        known. AmbiguousFile."""
         if not self.names:
             return []
         null = self.form.null
-        words = NOTHING if null is None else ("", null)
-        columns = [Column(words) if target is None else KnownColumn(target, words)
+        words = NULL_WORDS if null is None else ("", null)
+        columns = [Column(words) if target is None else TypedColumn(target, words)
                    for target in targets or [None] * len(self.names)]
         last: Batch | None = None
         for last in self.rows(report):
             for column, data in zip(columns, last.columns, strict=True):
-                column.add(data, last.place)
+                column.add(data, last.locate)
         if last is not None and last.row_count > 1 and self.kind in ("csv", "excel"):
-            self.tell_total([column[-1].as_py() for column in last.columns], last.place(last.row_count - 1))
-        chosen = Chosen(self.form.decimal, self.form.dates, self.delimiter)
-        decision = Decision([name or f"column{place}" for place, name in enumerate(self.names, 1)], columns, chosen,
-                            self.option)
+            self.note_total([column[-1].as_py() for column in last.columns], last.locate(last.row_count - 1))
+        hints = Hints(self.form.decimal, self.form.dates, self.delimiter)
+        names = [name or f"column{position}" for position, name in enumerate(self.names, 1)]
+        decision = Decision(names, columns, hints, self.option)
         self.readings = decision.readings
-        if null is not None and self.kind in ("jsonl", "excel"):         # CSV is read with it
-            self.readings = [reading._replace(nothing=(*reading.nothing, null)) for reading in self.readings]
+        if null is not None and self.kind in ("jsonl", "excel"):         # the CSV reader applies it itself
+            self.readings = [reading._replace(nulls=(*reading.nulls, null)) for reading in self.readings]
         self.notes += decision.notes
         return [reading.type for reading in self.readings]
 
-    def tell_total(self, row: Sequence[str | None], place: str) -> None:
+    def note_total(self, row: Sequence[str | None], location: str) -> None:
         if layouts.is_total(row):
-            self.notes.append(f'{place} has "{next(filter(None, row))}", and is taken for a row like the others')
+            self.notes.append(f'{location} has "{next(filter(None, row))}", and is taken for a row like the others')
 
     @property
     def delimiter(self) -> str:
         return ","
 
     def batches(self, report: Report | None = None) -> Iterator[Batch]:
-        """All rows, with what look() found."""
+        """All rows, converted as look() decided."""
         rows = self.rows(report)
         return read_batches(rows, self.readings) if self.readings else rows
 
 
-class _Csv(Source):
-    def __init__(self, found: Recognized, form: Form, option: Option) -> None:
-        super().__init__(found, form, option)
-        self.empty_rows = self.empty_end = 0                 # that are passed over; those of them below the table
+class _Csv(SourceFile):
+    def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
+        super().__init__(detected, form, option)
+        self.empty_rows = self.empty_end = 0                 # empty rows skipped: in all, and below the table
         with opened(self.path) as file:
             data = file.read(layouts.SAMPLE_BYTES).removeprefix(b"\xef\xbb\xbf")
             is_whole = not file.read(1)
@@ -166,24 +166,24 @@ class _Csv(Source):
         if text[:4].lower() == "sep=" and text[5:6] in ("\r", "\n"):
             delimiter, above, text = delimiter or text[4], above + 1, text[5:].lstrip("\r").removeprefix("\n")
         marks = layouts.find_marks(text, delimiter, form.quote)
-        rows = layouts.sample_rows(text, marks, found.has_escapes)
+        rows = layouts.sample_rows(text, marks, detected.has_escapes)
         heading = layouts.find_heading([row.cells for row in rows], marks.delimiter)
-        top = heading.top if form.skip is None else next((place for place, row in enumerate(rows) if row.cells), 0)
+        top = heading.top if form.skip is None else next((index for index, row in enumerate(rows) if row.cells), 0)
         self.is_named = heading.has_names if form.header is None else form.header
         has_quoted_rows = len(rows) > top + 1 and layouts.lines_of(text)[rows[top + 1].line - 1].startswith(
             marks.quote)
         self.names = self.names_of(rows, top, heading, has_quoted_rows)
         self.file_format = FileFormat(
-            "csv", marks.delimiter, form.null or "", marks.quote, self.is_named, has_escapes=found.has_escapes,
+            "csv", marks.delimiter, form.null or "", marks.quote, self.is_named, has_escapes=detected.has_escapes,
             is_padded=marks.is_padded, first_line=above + (rows[top].line if rows else 1),
             end=self.end(marks.delimiter) if form.skip is None else None,
             drops_empty=form.skip != 0 and heading.width > 1, other_null="\\N" if form.null is None else "",
             quotes_all=form.null is None and layouts.quotes_all(text, marks))
         if self.file_format.first_line == 1 and layouts.is_copy_text(text, marks):
             self.file_format = FileFormat("text", has_header=self.is_named)
-        if passed := [cell for row in rows[:top] for cell in row.cells if cell]:
-            self.notes.append(f'what stands above line {self.file_format.first_line} is no part of the table: '
-                              f'"{passed[0][:40]}" ({option("skip", "0")} says otherwise)')
+        if skipped := [cell for row in rows[:top] for cell in row.cells if cell]:
+            self.notes.append(f'what stands above line {self.file_format.first_line} is not part of the table: '
+                              f'"{skipped[0][:40]}" ({option("skip", "0")} says otherwise)')
         if marks.delimiter == layouts.NO_SEPARATOR and "  " in text.strip():
             self.notes.append(f"no separator was found, so each line is one text ({option('delimiter', 'MARK')} says "
                               "otherwise)")
@@ -211,21 +211,21 @@ class _Csv(Source):
         return cells
 
     def end(self, delimiter: str) -> int | None:
-        """Where the table ends, if notes stand below it."""
+        """The offset at which the table ends, if a footer follows it."""
         with opened(self.path) as file:
             size = file.seek(0, 2)
             file.seek(max(0, size - TAIL_BYTES))
             tail = file.read()
-        if len(self.names) == 1:                             # an empty line is a value that is not there, except here
+        if len(self.names) == 1:                             # an empty line is NULL, except at the end
             self.empty_end = max(0, tail[len(tail.rstrip()):].count(b"\n") - 1)
             return size - len(tail) + len(tail.rstrip()) + 1 if self.empty_end else None
         footer = layouts.find_footer(tail.decode("utf-8", "replace"), delimiter)
         if footer is None or not footer.lines:
             return None
-        self.notes.append(f'what stands below the table is no part of it: "{footer.lines[0][:40]}" '
+        self.notes.append(f'what stands below the table is not part of it: "{footer.lines[0][:40]}" '
                           f"({self.option('skip', '0')} says otherwise)")
-        kept = tail.decode("utf-8", "replace")[footer.start:].encode()
-        return size - len(kept)
+        below = tail.decode("utf-8", "replace")[footer.start:].encode()
+        return size - len(below)
 
     @property
     def delimiter(self) -> str:
@@ -234,7 +234,7 @@ class _Csv(Source):
     def rows(self, report: Report | None) -> Iterator[Batch]:
         self.empty_rows = self.empty_end
         if self.file_format.kind == "text":
-            names = [name or f"column{place}" for place, name in enumerate(self.names, 1)]
+            names = [name or f"column{position}" for position, name in enumerate(self.names, 1)]
             return batches_of(self.path, self.file_format, names, True, report)[1]
         return csv_files.batches(self.path, self.file_format, self.names, report, self.drop)
 
@@ -249,11 +249,11 @@ class _Csv(Source):
         return types
 
 
-class _Text(Source):
-    """As COPY writes it: nothing is left to find out but types."""
+class _Text(SourceFile):
+    """The text format of COPY: only the types have to be detected."""
 
-    def __init__(self, found: Recognized, form: Form, option: Option) -> None:
-        super().__init__(found, form, option)
+    def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
+        super().__init__(detected, form, option)
         self.file_format = FileFormat(
             "text", form.delimiter or "\t", "\\N" if form.null is None else form.null, has_header=bool(form.header),
             encoding=files.encoding_named(form.encoding or "utf-8"))
@@ -262,15 +262,15 @@ class _Text(Source):
         self.names = header if self.is_named else [""] * len(header)
 
     def rows(self, report: Report | None) -> Iterator[Batch]:
-        names = [name or f"column{place}" for place, name in enumerate(self.names, 1)]
+        names = [name or f"column{position}" for position, name in enumerate(self.names, 1)]
         return batches_of(self.path, self.file_format, names, True, report)[1]
 
 
-class _Json(Source):
-    def __init__(self, found: Recognized, form: Form, option: Option) -> None:
-        super().__init__(found, form, option)
-        # Where each line is an object, a single one is a row, too.
-        layout = Layout(iter) if found.name.lower().endswith((".jsonl", ".ndjson")) else find_layout(
+class _Json(SourceFile):
+    def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
+        super().__init__(detected, form, option)
+        # In JSON lines, a file with a single object is still one row.
+        layout = Layout(iter) if detected.name.lower().endswith((".jsonl", ".ndjson")) else find_layout(
             partial(json_files.items, self.path), form.header, form.sheet, option)
         self.arrange = layout.arrange
         self.names = json_files.names_of(self.path, self.arrange)
@@ -281,9 +281,9 @@ class _Json(Source):
         return json_files.batches(self.path, self.names, report, self.arrange)
 
 
-class _Columnar(Source):
-    def __init__(self, found: Recognized, form: Form, option: Option) -> None:
-        super().__init__(found, form, option)
+class _Columnar(SourceFile):
+    def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
+        super().__init__(detected, form, option)
         schema = columnar_files.schema_of(self.path, self.kind)
         self.names = columnar_files.columns_of(schema)
         self.types = [column_type(schema.field(name).type) for name in self.names]
@@ -295,10 +295,10 @@ class _Columnar(Source):
         return self.types
 
 
-class _Excel(Source):
-    def __init__(self, found: Recognized, form: Form, option: Option) -> None:
+class _Excel(SourceFile):
+    def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
         from phantomdb.core.query.transfer.workbooks import lacks_results, read_sheet
-        super().__init__(found, form, option)
+        super().__init__(detected, form, option)
         with opened(self.path) as file:
             sheet = read_sheet(file, form.sheet)
         rows = [[(cell or "").strip() for cell in row] for row in sheet.rows[:layouts.SAMPLE_ROWS]]
@@ -311,8 +311,8 @@ class _Excel(Source):
         self.first_row = sheet.first_row + top + self.is_named
         self.cells = [(number, row) for number, row in enumerate(sheet.rows[top + self.is_named:], self.first_row)
                       if any(cell for cell in row) or form.skip == 0]
-        empty = [name or f"column{place + 1}" for place, name in enumerate(self.names)
-                 if not any(row[place:place + 1] not in ([], [None]) for _, row in self.cells)]
+        empty = [name or f"column{position + 1}" for position, name in enumerate(self.names)
+                 if not any(row[position:position + 1] not in ([], [None]) for _, row in self.cells)]
         with opened(self.path) as file:
             if empty and self.cells and lacks_results(file):
                 self.notes.append(f"{', '.join(empty)}: the results of formulas are not in the file; open it in a "
@@ -320,34 +320,34 @@ class _Excel(Source):
         if sheet.others:
             self.notes.append(f'the sheet "{sheet.name}" is read, not {", ".join(sheet.others)} '
                               f"({option('sheet', 'NAME')} says otherwise)")
-        if passed := [cell for row in rows[:top] for cell in row if cell]:
-            self.notes.append(f'what stands above row {sheet.first_row + top} is no part of the table: '
-                              f'"{passed[0][:40]}" '
+        if skipped := [cell for row in rows[:top] for cell in row if cell]:
+            self.notes.append(f'what stands above row {sheet.first_row + top} is not part of the table: '
+                              f'"{skipped[0][:40]}" '
                               f"({option('skip', '0')} says otherwise)")
 
     def rows(self, report: Report | None) -> Iterator[Batch]:
         import pyarrow as pa
         for start in range(0, len(self.cells), files.BATCH_ROWS):
             part = self.cells[start:start + files.BATCH_ROWS]
-            columns = [pa.array([row[place] if place < len(row) else None for _, row in part], pa.string())
-                       for place in range(len(self.names))]
+            columns = [pa.array([row[position] if position < len(row) else None for _, row in part], pa.string())
+                       for position in range(len(self.names))]
             yield Batch(self.names, columns, len(part), partial(_row_of, part))
 
 
 def _row_of(part: Sequence[tuple[int, Any]], row: int) -> str:
-    return place_of("row", part[row][0], 0)
+    return location_of("row", part[row][0], 0)
 
 
-class _Sqlite(Source):
+class _Sqlite(SourceFile):
     """One table of a database; `sheet` says which."""
 
-    def __init__(self, found: Recognized, form: Form, option: Option) -> None:
+    def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
         from phantomdb.core.query.transfer import sqlite_files
-        super().__init__(found, form, option)
+        super().__init__(detected, form, option)
         self.files, tables = sqlite_files, sqlite_files.tables_of(self.path)
         if form.sheet is None and len(tables) != 1:
-            ways = " or ".join([option("sheet", name) for name in tables])
-            raise AmbiguousFile(f"the database has several tables: say {ways}" if tables else
+            choices = " or ".join([option("sheet", name) for name in tables])
+            raise AmbiguousFile(f"the database has several tables: say {choices}" if tables else
                                 "the database has no tables")
         if form.sheet is not None and form.sheet not in tables:
             raise BadFileFormat(f'the database has no table "{form.sheet}"; it has {", ".join(tables)}')
@@ -358,10 +358,10 @@ class _Sqlite(Source):
         return self.files.batches(self.path, self.table, self.names)
 
     def look(self, report: Report | None = None, targets: Sequence[Type | None] | None = None) -> list[Type]:
-        return [BYTES if place in self.with_bytes else type_
-                for place, type_ in enumerate(super().look(report, targets))]
+        return [BYTES if position in self.with_bytes else type_
+                for position, type_ in enumerate(super().look(report, targets))]
 
 
-_SOURCES: dict[str, Callable[[Recognized, Form, Option], Source]] = {
+_SOURCES: dict[str, Callable[[Recognized, Form, Option], SourceFile]] = {
     "csv": _Csv, "text": _Text, "jsonl": _Json, "parquet": _Columnar, "arrow": _Columnar, "excel": _Excel,
     "sqlite": _Sqlite}

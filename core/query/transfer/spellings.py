@@ -1,9 +1,10 @@
-"""Numbers and moments as people and spreadsheets spell them, as our casts read them: one text at a time.
+"""Converts numbers and dates from the spellings of people and spreadsheets to those that our casts read.
 
     1,234.50   1'234.50   -12        decimal point      1.234,50   1 234,50   0,5        decimal comma
     31.12.2024   31/12/24   1 Feb 2024 9:05 PM   2024/3/5      day first, and month first: 12/31/2024
 
-A function answers None for what is spelled otherwise. Most columns have few different texts, so it is called for those.
+Each function takes one text and returns None if it has another spelling. Callers pass only a column's distinct texts,
+which are usually few.
 """
 from __future__ import annotations
 
@@ -17,11 +18,11 @@ SPACES = " \u00a0\u202f\u2009"
 _MINUS = str.maketrans({"\u2212": "-"})
 _SEPARATORS = dict.fromkeys(map(ord, SPACES + "'’"))
 _EXPONENT = r"(?:[eE][+-]?\d{1,3})?"
-_CODE = re.compile(r"\d+[eE]\d+", re.ASCII)     # 20E3: numbers that programs write have a point or a sign there
+_CODE = re.compile(r"\d+[eE]\d+", re.ASCII)     # 20E3 is a code: programs write numbers with a point or a sign there
 
 
 def _number(thousands: str, point: str) -> re.Pattern[str]:
-    """Each third digit may have a separator before it, as in 1,234,567, or each second as in 12,34,567."""
+    """A pattern for numbers whose digits may be grouped in threes (1,234,567) or in twos (12,34,567)."""
     groups = "|".join(rf"[1-9]\d{{0,2}}(?:{re.escape(mark)}\d{{2,3}})*{re.escape(mark)}\d{{3}}"
                       for mark in (thousands, *SPACES, "'", "\u2019"))
     return re.compile(rf"[-\u2212]?(?:{groups}|0|[1-9]\d*)?(?:{re.escape(point)}\d*)?{_EXPONENT}", re.ASCII)
@@ -32,7 +33,7 @@ _HAS_DIGIT = re.compile(r"\d", re.ASCII)
 
 
 def _narrow(text: str) -> str:
-    """Without blanks around it, and with ASCII's digits for those of full width."""
+    """Strips blanks, and replaces full-width digits with ASCII."""
     return text.strip() if text.isascii() else unicodedata.normalize("NFKC", text).strip()
 
 
@@ -74,9 +75,9 @@ _MOMENTS = [re.compile(day + _CLOCK, re.ASCII | re.IGNORECASE) for day in (
 SHORT_YEAR = re.compile(r"\d{1,2}([/.])\d{1,2}\1\d\d(?!\d)", re.ASCII)
 
 
-def _day(found: re.Match[str], day_first: bool) -> tuple[int, int, int] | None:
+def _day(match: re.Match[str], day_first: bool) -> tuple[int, int, int] | None:
     """(year, month, day) as the text has them"""
-    parts = found.groupdict()
+    parts = match.groupdict()
     if "mark" not in parts:
         return int(parts["year"]), _MONTHS[parts["month"][:3].lower()], int(parts["day"])
     first, second, last, mark = parts["first"], parts["second_part"], parts["last"], parts["mark"]
@@ -95,15 +96,15 @@ _UTC = re.compile("UTC|GMT", re.IGNORECASE)
 
 def _moment(text: str, day_first: bool) -> str | None:
     text = _narrow(text)
-    found = next(filter(None, (form.fullmatch(text) for form in _MOMENTS)), None)
-    day = None if found is None else _day(found, day_first)
-    if found is None or day is None:
+    match = next(filter(None, (form.fullmatch(text) for form in _MOMENTS)), None)
+    day = None if match is None else _day(match, day_first)
+    if match is None or day is None:
         return None
-    hour = found["hour"]
-    if found["half"]:
+    hour = match["hour"]
+    if match["half"]:
         if not 1 <= int(hour) <= 12:
             return None
-        hour = str(int(hour) % 12 + (12 if found["half"] in "pP" else 0))
+        hour = str(int(hour) % 12 + (12 if match["half"] in "pP" else 0))
     try:
         date = datetime.date(*day).isoformat()
     except ValueError:
@@ -112,9 +113,9 @@ def _moment(text: str, day_first: bool) -> str | None:
         return date
     if int(hour) > 23:
         return None
-    zone = _UTC.sub("", (found["zone"] or "").strip()) or ("Z" if found["zone"] else "")
+    zone = _UTC.sub("", (match["zone"] or "").strip()) or ("Z" if match["zone"] else "")
     zone = re.sub(r"^([+-])(\d)(?!\d)", r"\g<1>0\2", zone)
-    return f"{date} {int(hour):02}:{found['minute']}{(found['second'] or ':00').replace(',', '.')[:10]}{zone}"
+    return f"{date} {int(hour):02}:{match['minute']}{(match['second'] or ':00').replace(',', '.')[:10]}{zone}"
 
 
 _UNIT = re.compile(r"(?:[$\u20ac\u00a3\u00a5]|[A-Z]{3} )\s*([-0-9.,]+)|"
@@ -123,8 +124,8 @@ _UNIT = re.compile(r"(?:[$\u20ac\u00a3\u00a5]|[A-Z]{3} )\s*([-0-9.,]+)|"
 
 def has_unit(text: str) -> bool:
     """12.5 kg, $12.50, 5%"""
-    found = _UNIT.fullmatch(text.strip())
-    number = found and (found[1] or found[2])
+    match = _UNIT.fullmatch(text.strip())
+    number = match and (match[1] or match[2])
     return bool(number) and (with_point(str(number)) or with_comma(str(number))) is not None
 
 
@@ -133,8 +134,8 @@ _DAY_LIKE = re.compile(r"(?:\d{4}|\d{1,2})([-/.])\d{1,2}\1(?:\d{4}|\d{1,2})(?!\d
 
 
 def looks_like_day(text: str) -> bool:
-    """15 mars 2024, 2024-03-15 10:00 CET: nothing reads it, and it may be meant as one. 30:00.1 is what spreadsheets
-    leave in CSV of a moment with a part of a second."""
+    """Whether it may be meant as a date that we cannot parse: 15 mars 2024, 2024-03-15 10:00 CET, or 30:00.1, which is
+    what spreadsheets write to CSV for a timestamp with fractional seconds."""
     return _DAY_LIKE.match(text.strip()) is not None
 
 
@@ -150,7 +151,7 @@ def month_first(text: str) -> str | None:
 
 @dataclass(frozen=True, slots=True)
 class Spelling:
-    """`option` and `value`: how a user says that it is meant."""
+    """`option` and `value`: how a user selects it."""
 
     read: Callable[[str], str | None]
     option: str

@@ -1,4 +1,4 @@
-"""Text files as PostgreSQL's COPY has them: fields between tabs, \\N for NULL, backslashes before what is special.
+"""The text format of PostgreSQL's COPY: fields between tabs, \\N for NULL, special characters escaped by backslashes.
 
 A block of text with a backslash in it, or one that pyarrow refuses, is read here, line by line: slower, and with exact
 errors.
@@ -13,7 +13,7 @@ from typing import Any
 from phantomdb.core.pattern import pattern
 from phantomdb.core.query.errors import BadFileFormat, CharacterNotInRepertoire
 from phantomdb.core.query.transfer.files import (
-    BLOCK_BYTES, FileFormat, Report, match_header, opened, place_of, right_width,
+    BLOCK_BYTES, FileFormat, Report, location_of, match_header, opened, right_width,
 )
 from phantomdb.core.query.transfer.values import Batch
 
@@ -22,12 +22,12 @@ _ESCAPE = pattern(r"\\(?:x([0-9A-Fa-f]{1,2})|([0-7]{1,3})|(.))", re.DOTALL)
 
 
 def _unescaped(field: str) -> str:
-    def one(found: re.Match[str]) -> str:
-        if found[1]:
-            return chr(int(found[1], 16))
-        if found[2]:
-            return chr(int(found[2], 8) & 255)
-        return _ESCAPES.get(found[3], found[3])
+    def one(match: re.Match[str]) -> str:
+        if match[1]:
+            return chr(int(match[1], 16))
+        if match[2]:
+            return chr(int(match[2], 8) & 255)
+        return _ESCAPES.get(match[3], match[3])
 
     return _ESCAPE.sub(one, field) if "\\" in field else field
 
@@ -37,7 +37,7 @@ class TextFile:
         self.path, self.form, self.names = path, form, names
         self.line = 1                                        # of the block's first row
         self.is_ended = False                                # by a line \.
-        # split at delimiters that no backslash stands before
+        # a field ends at the first unescaped delimiter
         self.fields = re.compile(rf"(?:[^\\{re.escape(form.delimiter)}]|\\.)*", re.DOTALL)
 
     def batches(self, report: Report | None) -> Iterator[Batch]:
@@ -71,11 +71,11 @@ class TextFile:
         columns = self.by_line(block) if read is None else read
         count = len(columns[0])
         if count:
-            yield Batch(self.names, columns, count, partial(place_of, "line", self.line))
+            yield Batch(self.names, columns, count, partial(location_of, "line", self.line))
         self.line += count
 
     def by_arrow(self, block: bytes) -> list[Any] | None:
-        """None: the block has something that is to be looked at line by line."""
+        """None: the block must be read line by line."""
         import pyarrow as pa
         import pyarrow.compute as pc
         from pyarrow import csv as arrow_csv
@@ -85,7 +85,7 @@ class TextFile:
         width = first.count(self.form.delimiter.encode()) + 1
         if width - len(self.names) not in (0, 1):
             return None
-        names = [str(place) for place in range(width)]
+        names = [str(position) for position in range(width)]
         try:
             table = arrow_csv.read_csv(
                 pa.BufferReader(block),
@@ -131,10 +131,10 @@ class TextFile:
         if "\\" in line:
             fields, at = [], 0
             while True:
-                found = self.fields.match(line, at)
-                assert found is not None
-                fields.append(found[0])
-                at = found.end() + 1
+                match = self.fields.match(line, at)
+                assert match is not None
+                fields.append(match[0])
+                at = match.end() + 1
                 if at > len(line):
                     break
         return right_width(fields, self.names, number)

@@ -1,10 +1,10 @@
-"""Columns from outside as lists of our values: Arrow data of any fitting type, or Python values that tell their own.
+"""Converts incoming columns, Arrow data or Python values, to lists of our values.
 
     Arrow text, target not text    Arrow's own conversion where it has our rules, else ours, value by value
-    few different values           each is converted once
+    few distinct values             each is converted once
     anything else                  Python values, then the cast of an assignment
 
-The errors are those of our casts, with the place of the row in front.
+The errors are those of our casts, prefixed with the location of the row.
 """
 from __future__ import annotations
 
@@ -29,13 +29,13 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
 _EXTENSIONS = {"arrow.uuid": UUID_TYPE, "arrow.json": JSON}
-SAMPLE_ROWS = 512                        # looked at to see whether a column has few different values
+SAMPLE_ROWS = 512                        # examined to see whether a column has few distinct values
 FEW_VALUES = 128
 SHORT_DECIMAL_DIGITS = 18                # fit 64 bits
 
 
 _TEXT_OR_NULL = {str, type(None)}
-_OWN_CLASSES = {Kind.TEXT, Kind.JSON, Kind.ANY, Kind.ARRAY}          # whose texts are values already, or not read by us
+_OWN_CLASSES = {Kind.TEXT, Kind.JSON, Kind.ANY, Kind.ARRAY}          # Arrow does not parse texts for these
 
 
 @dataclass(slots=True)
@@ -45,22 +45,22 @@ class Batch:
     names: Sequence[str]
     columns: Sequence[Any]
     row_count: int
-    place: Callable[[int], str]          # of a row in the batch, for messages: "line 7"
+    locate: Callable[[int], str]         # a row's location, for messages: "line 7"
 
     def part(self, start: int, count: int) -> Batch:
-        """At most so many of its rows."""
+        """At most `count` rows, from `start` on."""
         stop = min(start + count, self.row_count)
         columns = [column[start:stop] if isinstance(column, list) else column.slice(start, stop - start)
                    for column in self.columns]
-        return Batch(self.names, columns, stop - start, lambda row: self.place(start + row))
+        return Batch(self.names, columns, stop - start, lambda row: self.locate(start + row))
 
 
-def values_of(column: Any, target: Type, place: Callable[[int], str]) -> list[Any]:
+def values_of(column: Any, target: Type, locate: Callable[[int], str]) -> list[Any]:
     """A column of a batch as values of a stored column's type. DatatypeMismatch, FeatureNotSupported, and the errors of
     casts."""
     if isinstance(column, list):
         if target.kind in _OWN_CLASSES or not _TEXT_OR_NULL.issuperset(map(type, column)):
-            return _converted(column, _of_any_class(target), place)
+            return _converted(column, _of_any_class(target), locate)
         import pyarrow as pa
         column = pa.array(column, pa.string())               # texts are read faster there
     column = _plain(column)
@@ -82,40 +82,41 @@ def values_of(column: Any, target: Type, place: Callable[[int], str]) -> list[An
     if source == target or _fits(column, source, target):
         convert = _same
     if _has_few_values(column, source):
-        return _by_dictionary(column, source, convert, place)
+        return _by_dictionary(column, source, convert, locate)
     values = _python(column, source)
-    return values if convert is _same else _converted(values, convert, place)
+    return values if convert is _same else _converted(values, convert, locate)
 
 
-def values_or_errors(column: Any, target: Type, place: Callable[[int], str]) -> tuple[list[Any], dict[int, QueryError]]:
-    """The same, with the errors by row; no value stands there."""
+def values_or_errors(column: Any, target: Type, locate: Callable[[int], str]
+                     ) -> tuple[list[Any], dict[int, QueryError]]:
+    """As values_of(), but returns the errors by row; those rows get None."""
     try:
-        return values_of(column, target, place), {}
+        return values_of(column, target, locate), {}
     except QueryError:
         pass
     values = column if isinstance(column, list) else _plain(column).to_pylist()
     convert = _of_any_class(target)
-    known: dict[Any, Any] = {}                               # few are different, as a rule
-    found: list[Any] = []
+    cache: dict[Any, Any] = {}                               # most columns have few distinct texts
+    converted: list[Any] = []
     errors: dict[int, QueryError] = {}
     for row, value in enumerate(values):
         is_text = value.__class__ is str
-        read = known.get(value) if is_text else None
+        read = cache.get(value) if is_text else None
         if read is None:
             try:
                 read = convert(value)
             except QueryError as error:
                 read = error
             if is_text:
-                known[value] = read
+                cache[value] = read
         if isinstance(read, QueryError):
             errors[row], read = read, None
-        found.append(read)
-    return found, errors
+        converted.append(read)
+    return converted, errors
 
 
 def _of_any_class(target: Type) -> Callable[[Any], Any]:
-    """The cast of values that tell their own type; chosen once for each class."""
+    """A cast for Python values of any class; it is chosen once for each class."""
     if target.kind is Kind.JSON:
         return _as_document
     casts: dict[type, Callable[[Any], Any]] = {type(None): _same}
@@ -127,16 +128,16 @@ def _of_any_class(target: Type) -> Callable[[Any], Any]:
         if value.__class__ is list and element is not None:
             return [element(item) for item in value]
         kind = datetime.tzinfo if getattr(value, "tzinfo", None) is not None else value.__class__
-        found = casts.get(kind)
-        if found is None:
-            found = casts[kind] = caster(type_of(value), target, False)
-        return found(value)
+        cast = casts.get(kind)
+        if cast is None:
+            cast = casts[kind] = caster(type_of(value), target, False)
+        return cast(value)
 
     return convert
 
 
 def _as_document(value: Any) -> Any:
-    """A value of a JSON file as it stands: its text "x" is the JSON text "x". null is NULL."""
+    """A value from a JSON file, unchanged: the string "x" stays a JSON string. null is NULL."""
     return None if value is None else read_json(write_json(value))
 
 
@@ -146,7 +147,7 @@ def _is_nested(kind: pa.DataType) -> bool:
 
 
 def _fits(column: pa.Array, source: Type, target: Type) -> bool:
-    """Whether it is text no value of which is too long."""
+    """Whether it is text that needs no cast, because no value is too long."""
     import pyarrow.compute as pc
     if source.kind is not Kind.TEXT or target.kind is not Kind.TEXT or target.is_padded or (
             target.enumeration or target.form):
@@ -155,7 +156,7 @@ def _fits(column: pa.Array, source: Type, target: Type) -> bool:
 
 
 def _has_few_values(column: pa.Array, source: Type) -> bool:
-    """To make values different is cheap where they have a fixed width; else a sample decides."""
+    """Counting distinct values is cheap for fixed-width types; for others a sample decides."""
     import pyarrow.compute as pc
     if source.kind in (Kind.INT, Kind.FLOAT, Kind.BOOL, Kind.ARRAY, Kind.JSON) or len(column) < SAMPLE_ROWS:
         return False
@@ -168,7 +169,7 @@ def _same(value: Any) -> Any:
     return value
 
 
-def _converted(values: Sequence[Any], convert: Callable[[Any], Any], place: Callable[[int], str]) -> list[Any]:
+def _converted(values: Sequence[Any], convert: Callable[[Any], Any], locate: Callable[[int], str]) -> list[Any]:
     try:
         return [convert(value) for value in values]
     except QueryError:
@@ -176,20 +177,20 @@ def _converted(values: Sequence[Any], convert: Callable[[Any], Any], place: Call
             try:
                 convert(value)
             except QueryError as error:
-                raise type(error)(f"{place(row)}: {error}", column=error.column) from None
+                raise type(error)(f"{locate(row)}: {error}", column=error.column) from None
         raise
 
 
-def _by_dictionary(column: pa.Array, source: Type, convert: Callable[[Any], Any], place: Callable[[int], str]
+def _by_dictionary(column: pa.Array, source: Type, convert: Callable[[Any], Any], locate: Callable[[int], str]
                    ) -> list[Any]:
     encoded = column.dictionary_encode()
     try:
-        different = [convert(value) for value in _python(encoded.dictionary, source)]
+        distinct = [convert(value) for value in _python(encoded.dictionary, source)]
     except QueryError:
-        return _converted(_python(column, source), convert, place)       # names the row
-    different.append(None)
-    places = encoded.indices.fill_null(len(different) - 1).to_numpy().tolist()
-    return [different[at] for at in places]
+        return _converted(_python(column, source), convert, locate)      # names the row
+    distinct.append(None)
+    indices = encoded.indices.fill_null(len(distinct) - 1).to_numpy().tolist()
+    return [distinct[at] for at in indices]
 
 
 def _python(column: pa.Array, type_: Type) -> list[Any]:
@@ -267,7 +268,7 @@ def source_type(kind: pa.DataType) -> Type:
 
 
 def _number_by_arrow(column: pa.Array, target: Type) -> pa.Array | None:
-    """Whole numbers as numbers of another size; None: one of them does not fit."""
+    """Converts integers to another numeric type; None if one does not fit."""
     import pyarrow as pa
     import pyarrow.compute as pc
     try:
@@ -291,7 +292,7 @@ def column_type(kind: pa.DataType) -> Type:
 
 
 def _read_by_arrow(column: pa.Array, target: Type) -> pa.Array | None:
-    """Text read by Arrow, where what it accepts is part of what we do and means the same."""
+    """Parses text with Arrow, for types where it accepts a subset of our syntax with the same meaning."""
     import pyarrow as pa
     import pyarrow.compute as pc
     if target.kind not in (Kind.INT, Kind.DECIMAL, Kind.DATE, Kind.TIMESTAMP) or (
@@ -303,5 +304,5 @@ def _read_by_arrow(column: pa.Array, target: Type) -> pa.Array | None:
     except pa.ArrowInvalid:
         return None
     if target.kind is Kind.INT and pc.any(pc.match_substring(column, "x", ignore_case=True)).as_py():
-        return None                                          # hexadecimal digits are none here
+        return None                                          # Arrow accepts hexadecimal, and we do not
     return read

@@ -37,7 +37,7 @@ def read_sheet(file: IO[bytes], name: str | None) -> Sheet:
             raise BadFileFormat(f'the workbook has no sheet "{name}"; it has {", ".join(book.sheet_names)}')
         hidden = {sheet.name for sheet in book.sheets_metadata
                   if sheet.visible != calamine.SheetVisibleEnum.Visible} if name is None else set()
-        sheets = [_rows(book, found) for found in ([name] if name else book.sheet_names) if found not in hidden]
+        sheets = [_rows(book, title) for title in ([name] if name else book.sheet_names) if title not in hidden]
     except (calamine.CalamineError, OSError) as error:
         raise BadFileFormat(f"the workbook cannot be read: {error}") from None
     filled = [sheet for sheet in sheets if sheet.rows]
@@ -55,13 +55,13 @@ def _rows(book: Any, name: str) -> Sheet:
     """Without empty rows and columns around the table."""
     sheet = book.get_sheet_by_name(name)
     rows = [[text_of(cell) for cell in row] for row in sheet.to_python(skip_empty_area=False)]
-    first = next((place for place, row in enumerate(rows) if any(row)), len(rows))
-    left = min((next(place for place, cell in enumerate(row) if cell) for row in rows if any(row)), default=0)
+    first = next((index for index, row in enumerate(rows) if any(row)), len(rows))
+    left = min((next(index for index, cell in enumerate(row) if cell) for row in rows if any(row)), default=0)
     return Sheet(name, [row[left:] for row in rows[first:]], first + 1, [])
 
 
 def lacks_results(file: IO[bytes]) -> bool:
-    """Whether there are formulas that nobody has computed: programs write them so, spreadsheets do not."""
+    """Whether there are formulas without cached results. Libraries write those; spreadsheets do not."""
     file.seek(0)
     if not zipfile.is_zipfile(file):
         return False
@@ -71,7 +71,7 @@ def lacks_results(file: IO[bytes]) -> bool:
 
 
 def text_of(cell: Any) -> str | None:
-    """As it would stand in a CSV file; an empty cell has no value."""
+    """The cell's text as a CSV file would have it; None for an empty cell."""
     if cell is None or cell == "":
         return None
     if isinstance(cell, bool):
@@ -92,7 +92,7 @@ def text_of(cell: Any) -> str | None:
 
 def write_sheet(names: Sequence[str], types: Sequence[Type], batches: Iterable[Sequence[Sequence[Any]]],
                 file: IO[bytes]) -> int:
-    """How many rows. Each cell says what it is, so that a text such as =1+1 or 007 stays one. FeatureNotSupported."""
+    """Returns the number of rows. Cells are typed, so a text such as =1+1 or 007 stays text. FeatureNotSupported."""
     import xlsxwriter
     with xlsxwriter.Workbook(file, {
             "constant_memory": True, "strings_to_formulas": False, "strings_to_urls": False,
@@ -100,8 +100,8 @@ def write_sheet(names: Sequence[str], types: Sequence[Type], batches: Iterable[S
         sheet = book.add_worksheet()
         day = book.add_format({"num_format": "yyyy-mm-dd"})
         heading = book.add_format({"bold": True})
-        for place, name in enumerate(names):
-            sheet.write_string(0, place, name, heading)
+        for position, name in enumerate(names):
+            sheet.write_string(0, position, name, heading)
         sheet.freeze_panes(1, 0)
         count = 0
         for rows in batches:
@@ -109,24 +109,24 @@ def write_sheet(names: Sequence[str], types: Sequence[Type], batches: Iterable[S
                 count += 1
                 if count == ROWS_MAX:
                     raise FeatureNotSupported(f"a sheet of more than {ROWS_MAX:,} rows")
-                for place, (value, type_) in enumerate(zip(row, types, strict=True)):
+                for position, (value, type_) in enumerate(zip(row, types, strict=True)):
                     if value is not None:
-                        _write_cell(sheet, count, place, value, type_, day)
+                        _write_cell(sheet, count, position, value, type_, day)
     return count
 
 
-def _write_cell(sheet: Any, row: int, place: int, value: Any, type_: Type, day: Any) -> None:
+def _write_cell(sheet: Any, row: int, position: int, value: Any, type_: Type, day: Any) -> None:
     if value.__class__ is bool:
-        sheet.write_boolean(row, place, value)
+        sheet.write_boolean(row, position, value)
     elif value.__class__ in (int, float, Decimal) and math.isfinite(value) and _fits(value):
-        sheet.write_number(row, place, value)
+        sheet.write_number(row, position, value)
     elif type_.kind in (Kind.DATE, Kind.TIMESTAMP) and isinstance(value, datetime.date) and value.year >= 1900:
-        sheet.write_datetime(row, place, value, day if type_.kind is Kind.DATE else None)
+        sheet.write_datetime(row, position, value, day if type_.kind is Kind.DATE else None)
     else:
         text = value if value.__class__ is str else to_text(value, type_)
         if len(text) > TEXT_MAX:
             raise FeatureNotSupported(f"a cell of more than {TEXT_MAX:,} characters")
-        sheet.write_string(row, place, text)
+        sheet.write_string(row, position, text)
 
 
 def _fits(value: float | Decimal) -> bool:
