@@ -1,4 +1,4 @@
-"""To type checkers, they are what the standard library has."""
+"""Type checkers see the dataclasses of the standard library."""
 from dataclasses import MISSING as MISSING
 from dataclasses import Field as Field
 from dataclasses import dataclass as dataclass

@@ -1,16 +1,15 @@
-"""Dataclasses as the standard library has them, in a small part of the time that it takes to define one.
+"""Dataclasses like those of the standard library, but many times faster to define.
 
     @dataclass(frozen=True, slots=True)
     class Column:                            its bases         _Frozen, _Hashable, _Comparable, _Record
         id: int                              its __fields__    id, name: where they are in an instance, and the
         name: str = ""                                         defaults
 
-The standard library writes the text of the methods of each class and compiles it. For the two hundred classes of plans
-and catalog, that was most of what a process waited for before its first statement. Here all classes have the same
-methods, which go by `__fields__`. Programs see no difference: dataclasses.fields(), replace() and asdict(), patterns,
-copies and type checkers take both kinds. What is asked for rarely (`Field` objects of the standard library, the
-signature, the words for wrong arguments) comes from its own dataclass of the same fields, which is made when somebody
-asks.
+The standard library generates and compiles the methods of each class. For the two hundred classes of plans and catalog,
+that would be most of a process's time before its first statement. Here all classes share the same methods, which are
+driven by `__fields__`. Programs see no difference: dataclasses.fields(), replace() and asdict(), patterns, copies and
+type checkers accept both kinds. Rarely needed things (standard `Field` objects, the signature, messages for wrong
+arguments) come from a standard dataclass with the same fields, created on demand.
 
 Fields are always slots; without `slots=True` an instance has a `__dict__` besides. Bases are other such classes, or
 plain ones with empty `__slots__`.
@@ -34,9 +33,9 @@ cdef extern from *:
 
     /* PyMember_SetOne() of a slot */
     static inline void set_member(char *instance, const PyMemberDef *member, PyObject *value) {
-        PyObject **place = (PyObject **) (instance + member->offset), *before = *place;
+        PyObject **slot = (PyObject **) (instance + member->offset), *before = *slot;
         Py_INCREF(value);
-        *place = value;
+        *slot = value;
         Py_XDECREF(before);
     }
     #define enter_call(where) (Py_EnterRecursiveCall(where) ? -1 : 0)
@@ -73,22 +72,22 @@ def field(*, default=MISSING, default_factory=MISSING, init=True, compare=True, 
 
 
 cdef Field new_field(object default, object default_factory, bint init, bint compare, object metadata):
-    cdef Field made = Field.__new__(Field)
-    made.default, made.default_factory, made.metadata = default, default_factory, metadata
-    made.init, made.compare = init, compare
-    return made
+    cdef Field item = Field.__new__(Field)
+    item.default, item.default_factory, item.metadata = default, default_factory, metadata
+    item.init, item.compare = init, compare
+    return item
 
 
 cdef class _Fields:
-    """Those of a class. `parameters` are what a call takes, in its order."""
+    """The fields of a class. `parameters` are those that a call takes, in order."""
 
     cdef tuple all, parameters, compared
     cdef Py_ssize_t positional_count
     cdef bint is_frozen, has_post_init
     cdef PyMemberDef **members               # of `parameters`, then of `compared`
-    cdef PyObject **defaults                 # of `parameters`, whose Fields hold them; NULL: there is none
+    cdef PyObject **defaults                 # of `parameters`, borrowed from their Fields; NULL: no default
     cdef str class_name
-    cdef object standard                     # the standard library's class; None: nobody has asked yet
+    cdef object standard                     # the standard library's class; None: not needed yet
 
     def __dealloc__(self):
         free(self.members)
@@ -112,25 +111,25 @@ cdef object construct(PyObject *cls, PyObject *const *arguments, size_t count, P
     return instance
 
 
-cdef int fill(object instance, PyObject *const *arguments, Py_ssize_t given, tuple names) except -1:
+cdef int fill(object instance, PyObject *const *arguments, Py_ssize_t count, tuple names) except -1:
     """`arguments`: those given by position, then those by name."""
     cdef _Fields fields = fields_of(instance)
     cdef char *address = <char *> <PyObject *> instance
     cdef PyObject **name = PySequence_Fast_ITEMS(names)
-    cdef Py_ssize_t i, place, named = PyTuple_GET_SIZE(names), used = 0
+    cdef Py_ssize_t i, index, named = PyTuple_GET_SIZE(names), used = 0
     cdef Field item
-    if given > fields.positional_count:
-        refuse(fields, arguments, given, names)
-    for i in range(given):
+    if count > fields.positional_count:
+        refuse(fields, arguments, count, names)
+    for i in range(count):
         set_member(address, fields.members[i], arguments[i])
-    for i in range(given, PyTuple_GET_SIZE(fields.parameters)):
+    for i in range(count, PyTuple_GET_SIZE(fields.parameters)):
         if used < named:
             item = <Field> fields.parameters[i]
-            place = 0
-            while place < named and name[place] != <PyObject *> item.name:       # all are interned, but see again()
-                place += 1
-            if place < named:
-                set_member(address, fields.members[i], arguments[given + place])
+            index = 0
+            while index < named and name[index] != <PyObject *> item.name:       # names are interned, as a rule
+                index += 1
+            if index < named:
+                set_member(address, fields.members[i], arguments[count + index])
                 used += 1
                 continue
         if fields.defaults[i] != NULL:
@@ -138,35 +137,35 @@ cdef int fill(object instance, PyObject *const *arguments, Py_ssize_t given, tup
             continue
         item = <Field> fields.parameters[i]
         if item.default_factory is MISSING:
-            return again(instance, arguments, given, names)
+            return fill_interned(instance, arguments, count, names)
         value = item.default_factory()
         set_member(address, fields.members[i], <PyObject *> value)
     if used < named:
-        return again(instance, arguments, given, names)
+        return fill_interned(instance, arguments, count, names)
     if fields.has_post_init:
         instance.__post_init__()
     return 0
 
 
-cdef int again(object instance, PyObject *const *arguments, Py_ssize_t given, tuple names) except -1:
-    """Something does not fit: perhaps a name that was made while the program runs, by json say."""
+cdef int fill_interned(object instance, PyObject *const *arguments, Py_ssize_t count, tuple names) except -1:
+    """Retries with interned names: a keyword may have been built at run time, by json for example."""
     interned = tuple(map(intern, names))
     if all(map(is_, interned, names)):
-        refuse(fields_of(instance), arguments, given, names)
-    return fill(instance, arguments, given, interned)
+        refuse(fields_of(instance), arguments, count, names)
+    return fill(instance, arguments, count, interned)
 
 
-cdef object refuse(_Fields fields, PyObject *const *arguments, Py_ssize_t given, tuple names):
-    """TypeError, in the words of the standard library."""
-    values = [<object> arguments[i] for i in range(given + len(names))]
-    standard(fields)(*values[:given], **dict(zip(names, values[given:])))
+cdef object refuse(_Fields fields, PyObject *const *arguments, Py_ssize_t count, tuple names):
+    """Raises the TypeError that the standard library would."""
+    values = [<object> arguments[i] for i in range(count + len(names))]
+    standard(fields)(*values[:count], **dict(zip(names, values[count:])))
     raise AssertionError("these arguments are right")
 
 
 # -------------------------------------------------------------------- the methods that all share
 
 cdef class _Standard:
-    """An attribute that the standard library's class has."""
+    """An attribute that is delegated to the standard library's class."""
 
     cdef str name
 
@@ -185,14 +184,14 @@ cdef class _Standard:
 
 @cython.auto_pickle(False)
 cdef class _Record:
-    """The base of all. This one compares by identity."""
+    """The base of all these dataclasses. It compares by identity."""
 
     __dataclass_fields__ = _Standard("__dataclass_fields__")
     __dataclass_params__ = _Standard("__dataclass_params__")
     __signature__ = _Standard("__signature__")
 
     def __init__(self, *arguments, **named):
-        """For classes that are no dataclasses and have one as their base."""
+        """For plain subclasses of a dataclass."""
         cdef tuple values = (*arguments, *named.values())
         fill(self, PySequence_Fast_ITEMS(values), len(arguments), tuple(named))
 
@@ -213,7 +212,7 @@ cdef class _Record:
 
 @cython.auto_pickle(False)
 cdef class _Comparable(_Record):
-    """Equal where the class is the same and all fields are equal; nothing to put into a set."""
+    """Equal if the class is the same and all fields are equal. Not hashable."""
 
     def __eq__(self, other):
         if type(self) is not type(other):
@@ -247,7 +246,7 @@ cdef class _Hashable(_Comparable):
 
 
 class _Frozen(_Hashable):
-    """No extension type: `object.__setattr__` must go on working, for __post_init__."""
+    """Not an extension type, because __post_init__ needs `object.__setattr__` to work."""
 
     __slots__ = ()
 
@@ -273,16 +272,16 @@ def dataclass(cls=None, *, frozen=False, slots=False, kw_only=False, eq=True):
 
 
 cdef object new_class(object cls, object base, bint only_slots, bint kw_only):
-    """`cls` again, with slots: they cannot be added to a class that is there."""
+    """A copy of `cls` with slots, which cannot be added to an existing class."""
     cdef _Fields fields = _Fields.__new__(_Fields)
     cdef Field item
     cdef Py_ssize_t i
     body = dict(cls.__dict__)
     for name in ("__dict__", "__weakref__"):
         body.pop(name, None)
-    before = getattr(cls, FIELDS, None)
-    items = {} if before is None else {item.name: item for item in (<_Fields> before).all}
-    own = [] if only_slots or before is not None else ["__dict__"]
+    inherited = getattr(cls, FIELDS, None)
+    items = {} if inherited is None else {item.name: item for item in (<_Fields> inherited).all}
+    own = [] if only_slots or inherited is not None else ["__dict__"]
     for name, annotation in cls.__annotations__.items():
         value = body.pop(name, MISSING)
         item = value if isinstance(value, Field) else new_field(value, MISSING, True, True, {})
@@ -301,8 +300,9 @@ cdef object new_class(object cls, object base, bint only_slots, bint kw_only):
     fields.has_post_init = hasattr(cls, "__post_init__")
     body.update({FIELDS: fields, "__slots__": tuple(own), "__match_args__": tuple([item.name for item in positional]),
                  "__qualname__": cls.__qualname__})
-    bases = cls.__bases__ if before is not None else (*[other for other in cls.__bases__ if other is not object], base)
-    made = type(cls)(cls.__name__, bases, body)
+    bases = cls.__bases__ if inherited is not None else (
+        *[other for other in cls.__bases__ if other is not object], base)
+    slotted = type(cls)(cls.__name__, bases, body)
     fields.members = <PyMemberDef **> malloc(
         (len(fields.parameters) + len(fields.compared)) * sizeof(PyMemberDef *) or 1)
     fields.defaults = <PyObject **> malloc(len(fields.parameters) * sizeof(PyObject *) or 1)
@@ -311,10 +311,10 @@ cdef object new_class(object cls, object base, bint only_slots, bint kw_only):
     for i, item in enumerate(fields.parameters):
         fields.defaults[i] = NULL if item.default is MISSING else <PyObject *> item.default
     for i, item in enumerate((*fields.parameters, *fields.compared)):
-        fields.members[i] = member_of(getattr(made, item.name))
-    if made.__init__ is _Record.__init__:
-        set_call(made, <void *> construct)
-    return made
+        fields.members[i] = member_of(getattr(slotted, item.name))
+    if slotted.__init__ is _Record.__init__:
+        set_call(slotted, <void *> construct)
+    return slotted
 
 
 cdef object standard(_Fields fields):
@@ -328,8 +328,8 @@ cdef object standard(_Fields fields):
                 {"default_factory": item.default_factory} if item.default_factory is not MISSING else {})
             body[item.name] = dataclasses.field(init=item.init, compare=item.compare, metadata=item.metadata,
                                                 kw_only=item.kw_only, **default)
-        made = type(fields.class_name.rpartition(".")[2], (), body)
-        fields.standard = dataclasses.dataclass(made, frozen=fields.is_frozen)
+        plain = type(fields.class_name.rpartition(".")[2], (), body)
+        fields.standard = dataclasses.dataclass(plain, frozen=fields.is_frozen)
     return fields.standard
 
 
@@ -341,11 +341,11 @@ def is_dataclass(thing):
 
 
 def fields(thing):
-    found = getattr(thing, FIELDS, None)
-    if found is None:
+    own = getattr(thing, FIELDS, None)
+    if own is None:
         import dataclasses
         return dataclasses.fields(thing)
-    return (<_Fields> found).all
+    return (<_Fields> own).all
 
 
 def replace(instance, /, **changes):

@@ -25,7 +25,7 @@ from graphql import (
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.wire import json_writer
-from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, ObjectShape, Shape, ValueShape
+from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, ObjectShape, JsonShape, ValueShape
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import QueryError
 from phantomdb.core.query.functions.registry import resolve
@@ -262,7 +262,7 @@ class _Groups:
         return of_class(self.builder, value, NUMERIC if item.type.kind is Kind.INT else item.type)
 
     def object(self, type_: GraphQLObjectType, nodes: Sequence[FieldNode]) -> ObjectShape:
-        members: list[tuple[str, int, int, Shape, bool]] = []
+        members: list[tuple[str, int, int, JsonShape, bool]] = []
         compiler = self.source.compiler
         self.rows.output_index(self.aggregate("count", ""))
         for name, fields in compiler.collect_subfields(type_, nodes).items():
@@ -277,10 +277,10 @@ class _Groups:
                     members.append((name, WHOLE_ROW, WHOLE_ROW, self._values(what, type_, fields), False))
         return ObjectShape(members)
 
-    def _values(self, function: str, type_: GraphQLObjectType, nodes: Sequence[FieldNode]) -> Shape:
+    def _values(self, function: str, type_: GraphQLObjectType, nodes: Sequence[FieldNode]) -> JsonShape:
         """The object below key, sum, countDistinct, ..."""
         inner: Any = type_.fields[function].type
-        members: list[tuple[str, int, int, Shape, bool]] = []
+        members: list[tuple[str, int, int, JsonShape, bool]] = []
         for name, fields in self.source.compiler.collect_subfields(inner.of_type, nodes).items():
             attribute = fields[0].name.value
             if attribute == "__typename":

@@ -29,7 +29,7 @@ from graphql import (
 )
 
 from phantomdb.core._ext.dataclass import dataclass, field
-from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, ListShape, ObjectShape, Shape
+from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, ListShape, ObjectShape, JsonShape
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.builder import Builder
@@ -70,7 +70,7 @@ class CompiledField:
     name: str                            # response key
     nodes: Sequence[FieldNode]
     query: plan.Query
-    shape: Shape
+    shape: JsonShape
     is_nullable: bool
     value: Callable[[list[Any]], Any]
     tables: frozenset[int]
@@ -85,7 +85,7 @@ class Member(NamedTuple):
 
     position: int
     presence: int
-    shape: Shape
+    shape: JsonShape
     is_nullable: bool
 
 
@@ -336,7 +336,7 @@ class Compiler:
     def object(self, selection: Selection, source: RowSource, type_: GraphQLObjectType, nodes: Sequence[FieldNode]
                ) -> ObjectShape:
         """The fields selected of one row of `source`."""
-        members: list[tuple[str, int, int, Shape, bool]] = []
+        members: list[tuple[str, int, int, JsonShape, bool]] = []
         for name, fields in self.collect_subfields(type_, nodes).items():
             if fields[0].name.value == "__typename":
                 members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{type_.name}"'), False))
@@ -348,7 +348,7 @@ class Compiler:
                 members.append((name, *schema_field.member(selection, source, fields, arguments)))
         return ObjectShape(members)
 
-    def list_shape(self, element: Shape) -> Shape:
+    def list_shape(self, element: JsonShape) -> JsonShape:
         """The shape of a list of rows, which raises an error for more rows than the limits allow."""
         shape = ListShape(element, False)
         check = self.meter.check_page

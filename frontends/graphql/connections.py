@@ -24,7 +24,7 @@ from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import (
-    ConstantShape, ConvertedShape, ListShape, ObjectShape, Shape, ValueShape,
+    ConstantShape, ConvertedShape, ListShape, ObjectShape, JsonShape, ValueShape,
 )
 from phantomdb.core.query import plan
 from phantomdb.core.query.values.coercion import common_type
@@ -171,7 +171,7 @@ class _Shapes:
         self._fields = self._compiler.collect_subfields(self._type, nodes)
         self.has_total = any(fields[0].name.value == "totalCount" for fields in self._fields.values())
 
-    def connection(self) -> Shape:
+    def connection(self) -> JsonShape:
         return self._object(self._type, self._fields, {
             "edges": lambda fields: (0, ListShape(self._edge(fields), False), False),
             "nodes": lambda fields: (0, ListShape(self._node(fields), False), False),
@@ -188,17 +188,17 @@ class _Shapes:
                 members.append((name, index, WHOLE_ROW, shape, is_nullable))
         return ObjectShape(members)
 
-    def _node(self, nodes: Sequence[FieldNode]) -> Shape:
+    def _node(self, nodes: Sequence[FieldNode]) -> JsonShape:
         return self._compiler.object(self._rows, self._rows.source, self._compiler.schema.object_type(self._entity),
                                      nodes)
 
-    def _edge(self, nodes: Sequence[FieldNode]) -> Shape:
+    def _edge(self, nodes: Sequence[FieldNode]) -> JsonShape:
         type_ = self._type.fields["edges"].type.of_type.of_type.of_type
         return self._object(type_, self._compiler.collect_subfields(type_, nodes), {
             "cursor": lambda fields: (WHOLE_ROW, self._cursor, False),
             "node": lambda fields: (WHOLE_ROW, self._node(fields), False)})
 
-    def _page_info(self, nodes: Sequence[FieldNode]) -> Shape:
+    def _page_info(self, nodes: Sequence[FieldNode]) -> JsonShape:
         boolean = ValueShape(json_writer.BOOLEAN)
         return self._object(PAGE_INFO, self._compiler.collect_subfields(PAGE_INFO, nodes), {
             "hasNextPage": lambda fields: (1, boolean, False), "hasPreviousPage": lambda fields: (2, boolean, False),

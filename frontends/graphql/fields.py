@@ -14,7 +14,7 @@ from typing import Any
 from graphql import FieldNode, GraphQLError
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.wire.json_writer import Shape
+from phantomdb.core._ext.wire.json_writer import JsonShape
 from phantomdb.core.query import plan
 from phantomdb.core.query.builder import Builder
 from phantomdb.core.values import BOOL, INT, Kind
@@ -118,7 +118,7 @@ def key_test(source: RowSource, key: Key, arguments: Arguments) -> plan.Expressi
 
 
 def select_rows(rows: Selection, nodes: Sequence[FieldNode], arguments: Arguments, test: plan.Expression | None
-             ) -> tuple[Selection, plan.Node, Shape]:
+             ) -> tuple[Selection, plan.Node, JsonShape]:
     """(rows, their plan, shape of the list) for the arguments of a list and a `test`."""
     source, compiler = rows.source, rows.compiler
     compiler.meter.add_list(arguments.get("limit"))

@@ -21,7 +21,7 @@ from graphql import (
 )
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.wire.json_writer import Shape
+from phantomdb.core._ext.wire.json_writer import JsonShape
 from phantomdb.core.query import plan
 from phantomdb.core.values import BYTES, array
 from phantomdb.frontends.graphql.compiler import (
@@ -114,7 +114,7 @@ class CompiledMutation:
 
     name: str
     nodes: Sequence[FieldNode]
-    shape: Shape
+    shape: JsonShape
     is_nullable: bool
     schema_field: MutationField
     schema: Schema

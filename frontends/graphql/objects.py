@@ -15,7 +15,7 @@ from typing import Any
 from graphql import FieldNode, GraphQLError, GraphQLField, GraphQLObjectType
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, ObjectShape, Shape
+from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, ObjectShape, JsonShape
 from phantomdb.core.values import JSON_NULL
 from phantomdb.frontends.graphql.compiler import (
     SCHEMA_FIELD, WHOLE_ROW, Arguments, Compiler, Member, RowSource, SchemaField, Selection,
@@ -43,9 +43,9 @@ class ObjectField(SchemaField):
                       _shape(selection.compiler, self.attribute, self.type, nodes), True)
 
 
-def _shape(compiler: Compiler, item: Attribute, type_: Any, nodes: Sequence[FieldNode]) -> Shape:
+def _shape(compiler: Compiler, item: Attribute, type_: Any, nodes: Sequence[FieldNode]) -> JsonShape:
     known = {inner.name: inner for inner in item.members}
-    members: list[tuple[str, int, int, Shape, bool]] = []
+    members: list[tuple[str, int, int, JsonShape, bool]] = []
     names: list[str] = []                                    # of the selected fields in the document
     for name, fields in compiler.collect_subfields(type_, nodes).items():
         what = fields[0].name.value

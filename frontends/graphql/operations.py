@@ -21,7 +21,7 @@ from graphql import (
     TypeInfoVisitor, VariableNode, Visitor, execute_sync, get_named_type, parse, type_from_ast, validate, visit,
 )
 
-from phantomdb.core._ext.wire.json_writer import ConstantShape, ObjectShape, Shape
+from phantomdb.core._ext.wire.json_writer import ConstantShape, ObjectShape, JsonShape
 from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.graphql.compiler import SCHEMA_FIELD, WHOLE_ROW, Compiler
 from phantomdb.frontends.graphql.connections import PAGE_ARGUMENTS
@@ -47,7 +47,7 @@ class CompiledOperation:
 
     __slots__ = ("fields", "members", "shape")
 
-    def __init__(self, fields: list[Any], members: list[tuple[str, int, int, Shape, bool]]) -> None:
+    def __init__(self, fields: list[Any], members: list[tuple[str, int, int, JsonShape, bool]]) -> None:
         self.fields, self.members, self.shape = fields, members, ObjectShape(members)
 
 
@@ -139,7 +139,7 @@ class Operation:
     def _compile(self, slotted: VariableValues, parameter_count: int, inputs: Mapping[str, Any]) -> CompiledOperation:
         compiler, root_type = self.compiler(slotted, parameter_count), self.root_type
         fields: list[Any] = []
-        members: list[tuple[str, int, int, Shape, bool]] = []
+        members: list[tuple[str, int, int, JsonShape, bool]] = []
         for name, nodes in compiler.collect_fields(root_type, [self.definition.selection_set]).items():
             if nodes[0].name.value == "__typename":
                 members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{root_type.name}"'), False))
@@ -154,7 +154,7 @@ class Operation:
                 fields.append(field)
         return CompiledOperation(fields, members)
 
-    def _introspect(self, nodes: list[FieldNode], inputs: Mapping[str, Any]) -> Shape:
+    def _introspect(self, nodes: list[FieldNode], inputs: Mapping[str, Any]) -> JsonShape:
         """The constant result of graphql-core's executor."""
         from graphql import SelectionSetNode
         definition = OperationDefinitionNode(

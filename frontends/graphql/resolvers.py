@@ -31,7 +31,7 @@ from uuid import UUID
 from graphql import FieldNode, GraphQLArgument, GraphQLField, GraphQLNonNull
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.wire.json_writer import ConvertedShape, Shape
+from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape
 from phantomdb.core.frontends import frontend
 from phantomdb.core.query.errors import InvalidDefinition
 from phantomdb.core.values import (
@@ -135,7 +135,7 @@ def _type_of(function: Function, hint: Any, name: str) -> tuple[Type, bool]:
     return type_, hint in (Any, object)
 
 
-def _shape(resolver: Resolver, function: Callable[[Any], Any]) -> Shape:
+def _shape(resolver: Resolver, function: Callable[[Any], Any]) -> JsonShape:
     return ConvertedShape(function, loose_shape_of(resolver.type), resolver.is_nullable)
 
 
@@ -161,7 +161,7 @@ class CompiledResolver:
 
     name: str
     nodes: Sequence[FieldNode]
-    shape: Shape
+    shape: JsonShape
     is_nullable: bool
     resolver: Resolver
     definition: GraphQLField

@@ -36,7 +36,7 @@ from graphql import (
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.wire import json_writer
-from phantomdb.core._ext.wire.json_writer import ConvertedShape, ListShape, Shape, ValueShape
+from phantomdb.core._ext.wire.json_writer import ConvertedShape, ListShape, JsonShape, ValueShape
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.query.values import casts
 from phantomdb.core.query.values.json import write_json
@@ -53,7 +53,7 @@ class Scalar:
 
     graphql: GraphQLScalarType
     type: Type
-    shape: Shape
+    shape: JsonShape
 
 
 def _scalar(name: str, type_: Type, description: str, classes: tuple[type, ...], url: str | None = None,
@@ -158,7 +158,7 @@ _OBJECT_ID = scalar_type("ObjectId", _read_object_id, lambda node, _: _read_obje
                          "An ObjectId of a document.")
 
 
-def _quoted(function: Callable[[Any], str]) -> Shape:
+def _quoted(function: Callable[[Any], str]) -> JsonShape:
     return ValueShape(json_writer.QUOTED, function)
 
 
@@ -198,12 +198,12 @@ def output_type(type_: Type) -> Any:
     return scalar_of(type_).graphql if type_.element is None else GraphQLList(output_type(type_.element))
 
 
-def shape_of(type_: Type) -> Shape:
+def shape_of(type_: Type) -> JsonShape:
     """How a value of the type is written."""
     return scalar_of(type_).shape if type_.element is None else ListShape(shape_of(type_.element), True)
 
 
-def loose_shape_of(type_: Type) -> Shape:
+def loose_shape_of(type_: Type) -> JsonShape:
     """How a document's value is written in a field of this type. A value of another type is converted if nothing is
     lost; otherwise it is an error of its field."""
     if type_.element is not None:
@@ -214,7 +214,7 @@ def loose_shape_of(type_: Type) -> Shape:
     return ConvertedShape(_coercer(scalar), scalar.shape, True)
 
 
-def identity_shape_of(type_: Type) -> Shape:
+def identity_shape_of(type_: Type) -> JsonShape:
     """How an _id is written if most of them have this type. An _id cannot be null, so an error in one of another type
     would discard all rows: it is written as a text if the others are texts, too."""
     function = _TEXTS.get(type_.kind)

@@ -24,7 +24,7 @@ from graphql import (
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import (
-    ConstantShape, ConvertedShape, ListShape, ObjectShape, Shape, ValueShape,
+    ConstantShape, ConvertedShape, ListShape, ObjectShape, JsonShape, ValueShape,
 )
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import PhantomError
@@ -68,7 +68,7 @@ class SubscribedField:
     name: str
     nodes: Sequence[FieldNode]
     query: plan.Query | None             # None: _Changes
-    shape: Shape
+    shape: JsonShape
     is_nullable: bool
     has_steps = False                    # of a live query, as LiveQuery has it
     key: int | None = None               # ... and BoundQuery
@@ -121,7 +121,7 @@ class StepsField(SchemaField):
         key = rows.output_index(rows.source.column(plan.ROW_KEY)) if isinstance(self.entity.relation, Table) else None
         type_ = compiler.schema.object_type(self.entity)
 
-        def row_shape(fields: Sequence[FieldNode]) -> Shape:
+        def row_shape(fields: Sequence[FieldNode]) -> JsonShape:
             return compiler.object(rows, rows.source, type_, fields)
 
         shape = _object(compiler, self.type, nodes, {
@@ -137,7 +137,8 @@ class StepsField(SchemaField):
 class _LiveSteps(SubscribedField):
     has_steps, is_nullable = True, False
 
-    def __init__(self, name: str, nodes: Sequence[FieldNode], query: plan.Query, shape: Shape, key: int | None) -> None:
+    def __init__(self, name: str, nodes: Sequence[FieldNode], query: plan.Query, shape: JsonShape,
+                 key: int | None) -> None:
         self.name, self.nodes, self.query, self.shape, self.key = name, nodes, query, shape, key
 
 
@@ -197,7 +198,7 @@ class _RowWriter:
     """Writes stored rows as JSON, with the names that their columns had in GraphQL at that commit."""
 
     def __init__(self) -> None:
-        self._shapes: dict[int, tuple[Table, Shape]] = {}
+        self._shapes: dict[int, tuple[Table, JsonShape]] = {}
 
     def text(self, table: Table, row: Any) -> str:
         if row is None:
@@ -216,7 +217,7 @@ class _RowWriter:
 class _Changes(SubscribedField):
     name: str
     nodes: Sequence[FieldNode]
-    shape: Shape
+    shape: JsonShape
     catalog: Catalog
     all: frozenset[int]                  # tables
     known: dict[str, int]                # tables and views by name
@@ -247,9 +248,9 @@ class _Changes(SubscribedField):
 # -------------------------------------------------------------------- shared by all
 
 def _object(compiler: Compiler, type_: GraphQLObjectType, nodes: Sequence[FieldNode],
-            known: dict[str, tuple[int, Shape | Callable[[Sequence[FieldNode]], Shape]]]) -> ObjectShape:
+            known: dict[str, tuple[int, JsonShape | Callable[[Sequence[FieldNode]], JsonShape]]]) -> ObjectShape:
     """`known`: field -> (index of its value, shape or a function from the selected subfields to the shape)."""
-    members: list[tuple[str, int, int, Shape, bool]] = []
+    members: list[tuple[str, int, int, JsonShape, bool]] = []
     for name, fields in compiler.collect_subfields(type_, nodes).items():
         field = fields[0].name.value
         if field == "__typename":
@@ -257,7 +258,7 @@ def _object(compiler: Compiler, type_: GraphQLObjectType, nodes: Sequence[FieldN
             continue
         index, shape = known[field]
         is_nullable = not isinstance(type_.fields[field].type, GraphQLNonNull)
-        members.append((name, index, WHOLE_ROW, shape if isinstance(shape, Shape) else shape(fields), is_nullable))
+        members.append((name, index, WHOLE_ROW, shape if isinstance(shape, JsonShape) else shape(fields), is_nullable))
     return ObjectShape(members)
 
 

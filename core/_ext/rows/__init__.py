@@ -1,1 +1,1 @@
-"""Rows and documents read, written, filtered and computed with."""
+"""Reading, writing, filtering and computing rows and documents."""

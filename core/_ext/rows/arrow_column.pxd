@@ -1,4 +1,4 @@
-# Arrow columns in the making, and their way out through the C data interface
+# Builds Arrow columns and exports them through the C data interface
 # (https://arrow.apache.org/docs/format/CDataInterface.html).
 from libc.stdint cimport int64_t, uint32_t
 from libc.stddef cimport size_t
@@ -36,7 +36,7 @@ cdef struct ColumnType:
     int bits                         # INT: 16, 32, 64; FLOAT: 32, 64
     int precision                    # DECIMAL
     int scale
-    int needed_scale                 # 0, or what a value that did not fit asks for
+    int needed_scale                 # 0, or the scale needed by a value that did not fit
     ColumnType *element              # ARRAY
     char format[FORMAT_BYTES]
     # Appends a value as a record holds it.
@@ -51,7 +51,7 @@ cdef struct Column:                  # the rows so far
     Column *child                    # ARRAY: the elements
 
 cdef struct Batch:
-    uint32_t references              # the maker and each exported array that is not released; atomic
+    uint32_t references              # its creator, and each exported array not yet released; atomic
     uint32_t column_count
     int64_t length
     Column *columns

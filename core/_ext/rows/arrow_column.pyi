@@ -1,1 +1,1 @@
-"""Arrow columns in the making, and their way out through the C data interface. For arrow_reader only."""
+"""Builds Arrow columns and exports them through the C data interface. For arrow_reader only."""

@@ -1,10 +1,10 @@
-"""Arrow columns in the making, and their way out through the C data interface.
+"""Builds Arrow columns and exports them through the C data interface.
 
     value of a record --append--> validity | values or offsets | data        one Column
                                   Batch of columns  <--references-- each exported array, children included
 
 Arrow's consumer frees arrays when it likes, from any thread and in any order, and may move a child out of its parent.
-So memory hangs on a counted Batch and no Python object, and releasing takes no GIL.
+So a reference-counted Batch owns the memory, not a Python object, and releasing needs no GIL.
 """
 from libc.stdint cimport int16_t, int32_t, int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -31,7 +31,7 @@ cdef enum:
     MAX_PRECISION = 38               # of decimal128
     NULLABLE = 2                     # flag of a schema
     STACK_DIGITS = 128
-    DATA_FIRST_BYTES = 64            # consumers want a pointer, also where all texts are empty
+    DATA_FIRST_BYTES = 64            # consumers need a pointer even if all texts are empty
 
 cdef uint32_t _live_batches = 0
 cdef uint128_t _powers[MAX_PRECISION + 1]        # of ten
@@ -259,7 +259,7 @@ cdef int append_large_decimal(Column *column, ColumnType *type, const char *p, s
             digits.size -= 1
             number.exponent += 1
         if number.form > DECIMAL_NEGATIVE:
-            status = refused("a decimal NaN or Infinity has no place in an Arrow column")
+            status = refused("a decimal NaN or Infinity cannot be stored in an Arrow column")
         elif -number.exponent > type.scale and not (digits.size == 1 and digits.data[0] == 48):
             status = needs_scale(type, -number.exponent)
         elif digits.size > MAX_PRECISION:
@@ -288,7 +288,7 @@ cdef int append_decimal(Column *column, ColumnType *type, const char *p, size_t 
 cdef int append_data(Column *column, ColumnType *type, const char *p, size_t size) noexcept nogil:
     cdef int status
     if type.kind == VALUE_TEXT and not is_utf8(p, size):
-        return fail(CORRUPTION, "a text is no UTF-8", NULL, <uint64_t> NO_OFFSET)
+        return fail(CORRUPTION, "a text is not UTF-8", NULL, <uint64_t> NO_OFFSET)
     status = buffer_append(&column.data, p, size)
     if status == 0:
         status = offset_append(column, column.data.size)
@@ -314,7 +314,7 @@ cdef int append_list(Column *column, ColumnType *type, const char *p, size_t siz
     if status < 0:
         return status
     if container.kind != VALUE_ARRAY:
-        return refused("an array is another value")
+        return refused("an array column holds another kind of value")
     for i in range(container.piece_count):
         status = container_piece(&container, i, &piece, &piece_size)
         if status < 0:
@@ -494,7 +494,7 @@ cdef void release_array(ArrowArray *array) noexcept nogil:
 
 
 cdef int begin_array(ArrowArray *out, Batch *batch, int64_t child_count) noexcept nogil:
-    """An array without buffers, which can be released; its children are, too."""
+    """Initializes an array without buffers, such that it and its children can be released."""
     cdef Holder *holder = <Holder *> calloc(1, sizeof(Holder))
     cdef int64_t i
     memset(out, 0, sizeof(ArrowArray))

@@ -2,8 +2,8 @@
 
     Scan: rows in its buffer --> key columns, record fields --> columns of a batch --> capsules
 
-A whole batch is made without the GIL and without a Python object for a row. Batches do not depend on scan or reader,
-and pyarrow is not needed: who imports them takes two C structs.
+A whole batch is built without the GIL and without Python objects for its rows. Batches outlive scan and reader, and
+pyarrow is not needed: a consumer imports two C structs.
 """
 cimport cython
 from cpython.pycapsule cimport PyCapsule_GetPointer, PyCapsule_New
@@ -23,13 +23,13 @@ from ..values.scalars cimport Buffer, VALUE_ANY, VALUE_BYTES, VALUE_JSON, buffer
 from .arrow_column cimport (ArrowArray, ArrowSchema, Batch, ColumnType, batch_bytes, batch_new, batch_release,
                              batch_trim, column_null, column_type, export_batch, export_schema, live_batches)
 
-cdef enum Source:
+cdef enum ColumnSource:
     SOURCE_KEY = 0
     SOURCE_RECORD = 1
     SOURCE_ROW_KEY = 2
 
 cdef enum:
-    BATCH_TEXT_BYTES = 67108864      # a batch ends when its texts take so much; offsets would allow 2 GiB
+    BATCH_TEXT_BYTES = 67108864      # a batch ends when its texts reach this; offsets would allow 2 GiB
     MAX_BATCH_ROWS = 1 << 24
 
 FROM_KEY = SOURCE_KEY
@@ -43,7 +43,7 @@ cdef struct Output:                  # what the loop over rows knows of a column
     bint has_default                 # else a NULL
     const char *default_value
     size_t default_size
-    const PathReader *path           # NULL, or where the value is in the document that stands there
+    const PathReader *path           # NULL, or the path of the value in the document at `position`
 
 cdef struct Field:                   # a column of the key of the current row
     int state
@@ -52,7 +52,7 @@ cdef struct Field:                   # a column of the key of the current row
 
 
 def live_batch_count():
-    """Batches in memory, whoever holds them. For tests."""
+    """The number of batches that are not yet freed. For tests."""
     return live_batches()
 
 
@@ -78,7 +78,7 @@ cdef class ArrowColumn:
                   int scale=0, ArrowColumn element=None, default=None, FieldPath path=None):
         buffer_init(&self.default_value, NULL, 0)
         if not SOURCE_KEY <= source <= SOURCE_ROW_KEY:
-            raise ValueError(f"no source of a column: {source}")
+            raise ValueError(f"not a source of a column: {source}")
         if source == SOURCE_ROW_KEY and kind != VALUE_BYTES:
             raise ValueError("the row key is bytes")
         self.name, self.encoded_name = name, name.encode()
@@ -93,7 +93,7 @@ cdef class ArrowColumn:
 
     @property
     def needed_scale(self):
-        """After InvalidArgument: the scale a decimal of this column, or in its arrays, asked for, or 0."""
+        """After InvalidArgument: the scale that a decimal of this column, or in its arrays, needs; else 0."""
         return max(self.type.needed_scale, 0 if self.element is None else self.element.needed_scale)
 
 
@@ -114,8 +114,8 @@ cdef void free_array_capsule(object capsule) noexcept:
 
 
 @cython.final
-cdef class _Shape:
-    """The columns of a reader in C, kept by all its batches."""
+cdef class _ColumnLayout:
+    """A reader's columns in C, shared by all its batches."""
 
     cdef tuple columns
     cdef uint32_t count
@@ -164,7 +164,7 @@ cdef class _Shape:
 cdef class ArrowBatch:
     """Rows as a struct array: pyarrow.record_batch(batch) and its like take it, without a copy."""
 
-    cdef _Shape shape
+    cdef _ColumnLayout layout
     cdef Batch *batch
 
     def __init__(self):
@@ -178,7 +178,7 @@ cdef class ArrowBatch:
         return self.batch.length
 
     def __arrow_c_schema__(self):
-        return self.shape.schema_capsule()
+        return self.layout.schema_capsule()
 
     def __arrow_c_array__(self, requested_schema=None):
         cdef ArrowArray *array = <ArrowArray *> calloc(1, sizeof(ArrowArray))
@@ -186,9 +186,9 @@ cdef class ArrowBatch:
         if array == NULL:
             raise MemoryError()
         capsule = PyCapsule_New(array, "arrow_array", free_array_capsule)
-        if export_batch(self.batch, self.shape.types, array) < 0:
+        if export_batch(self.batch, self.layout.types, array) < 0:
             raise MemoryError()
-        return self.shape.schema_capsule(), capsule
+        return self.layout.schema_capsule(), capsule
 
 
 # -------------------------------------------------------------------- reading
@@ -200,16 +200,16 @@ cdef class ArrowReader:
     cdef Scan scan
     cdef KeyCodec key
     cdef RecordCodec record
-    cdef _Shape shape
+    cdef _ColumnLayout layout
     cdef size_t prefix_length
     cdef int64_t batch_rows
-    cdef uint32_t key_count          # columns of the key to read: up to the last one that is wanted
+    cdef uint32_t key_count          # key columns to decode: up to the last one that is used
     cdef bint reads_record
     cdef Field *fields               # [key_count]
     cdef Buffer key_values
     cdef Buffer ends
     cdef Buffer scratch              # of a value that a path leads to
-    cdef uint32_t other              # after FIELD_OTHER: the column
+    cdef uint32_t mismatched         # after FIELD_OTHER: the column
 
     def __cinit__(self, scan, size_t prefix_length, KeyCodec key, RecordCodec record, columns,
                   int64_t batch_rows=65536):
@@ -221,8 +221,8 @@ cdef class ArrowReader:
             raise ValueError(f"a batch has 1 to {MAX_BATCH_ROWS} rows")
         self.key, self.record = key, record
         self.prefix_length, self.batch_rows = prefix_length, batch_rows
-        self.shape = _Shape(columns)
-        for column in self.shape.columns:
+        self.layout = _ColumnLayout(columns)
+        for column in self.layout.columns:
             if column.source == SOURCE_KEY:
                 if key is None or column.position >= key.count:
                     raise ValueError(f"column {column.name}: the key has no position {column.position}")
@@ -250,10 +250,10 @@ cdef class ArrowReader:
         return self
 
     def __arrow_c_schema__(self):
-        return self.shape.schema_capsule()
+        return self.layout.schema_capsule()
 
     def close(self):
-        """Gives back what the scan holds."""
+        """Releases the scan's resources."""
         self.scan.close()
 
     def __next__(self):
@@ -267,7 +267,7 @@ cdef class ArrowReader:
             raise StopIteration
         if scan.owner is not None:
             scan.owner.check_open()
-        batch = batch_new(self.shape.types, self.shape.count, self.batch_rows)
+        batch = batch_new(self.layout.types, self.layout.count, self.batch_rows)
         if batch == NULL:
             raise MemoryError()
         scan.is_filling = True
@@ -279,11 +279,11 @@ cdef class ArrowReader:
             batch_release(batch)
             scan.close()
             if status == FIELD_OTHER:
-                raise FieldMismatch((<ArrowColumn> self.shape.columns[self.other]).path.label)
+                raise FieldMismatch((<ArrowColumn> self.layout.columns[self.mismatched]).path.label)
             checked(status)
             raise StopIteration
         result = ArrowBatch.__new__(ArrowBatch)
-        result.shape, result.batch = self.shape, batch
+        result.layout, result.batch = self.layout, batch
         return result
 
     cdef int fill(self, Batch *batch, Scan scan) noexcept nogil:
@@ -336,8 +336,8 @@ cdef class ArrowReader:
             status = record_open(value, value_size, &record)
         if status < 0:
             return status
-        for i in range(self.shape.count):
-            output = &self.shape.outputs[i]
+        for i in range(self.layout.count):
+            output = &self.layout.outputs[i]
             if output.source == SOURCE_RECORD:
                 state = record_get(&record, output.position, &p, &size)
                 if state == FIELD_MISSING:
@@ -351,7 +351,7 @@ cdef class ArrowReader:
             if output.path != NULL and state == FIELD_VALUE:
                 state = path_find(output.path, p, size, &p, &size, &self.scratch)
                 if state == FIELD_OTHER:
-                    self.other = i
+                    self.mismatched = i
                     return FIELD_OTHER
             if state == FIELD_VALUE:
                 status = output.type.append(&batch.columns[i], output.type, p, size)
@@ -370,5 +370,5 @@ cdef int require_kind(ArrowColumn column, int kind) except -1:
         if kind != VALUE_JSON and kind != VALUE_ANY or column.path.reader.kind != column.type.kind:
             raise ValueError(f"column {column.name}: a path leads into documents, to values of the column's kind")
     elif column.type.kind != kind:
-        raise ValueError(f"column {column.name} is of kind {column.type.kind}, what it reads of {kind}")
+        raise ValueError(f"column {column.name} is of kind {column.type.kind}, but its source is of kind {kind}")
     return 0

@@ -1,4 +1,4 @@
-# Documents in groups by one value, with sums and counts of numbers.
+# Groups documents by one value, with sums and counts of numbers.
 from libc.stdint cimport int64_t
 from libc.stddef cimport size_t
 
@@ -14,7 +14,7 @@ cdef struct GroupState:              # what one accumulator has gathered
 cdef class Grouping:
     cdef FieldPath key_path
     cdef list paths                  # FieldPath of each accumulator, None: it adds 1
-    cdef dict places                 # normalized key -> number of the group
+    cdef dict numbers                # normalized key -> number of the group
     cdef list keys                   # first value of each group, encoded
     cdef Buffer states               # GroupState of each group and accumulator
     cdef int add(self, const char *fields, size_t size) except -1

@@ -1,4 +1,4 @@
-"""Documents in groups by one value, with sums and counts of numbers."""
+"""Groups documents by one value, with sums and counts of numbers."""
 from collections.abc import Sequence
 from typing import Self
 

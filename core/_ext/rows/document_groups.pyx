@@ -1,9 +1,9 @@
-"""Documents in groups by one value, with sums and counts of numbers: $group in its plainest form, on encoded documents.
+"""Groups encoded documents by one value, with sums and counts of numbers: the simplest form of $group.
 
     {"$group": {"_id": "$city", "n": {"$sum": 1}, "age": {"$avg": "$age"}}}
 
-What is compared by more than its bytes, and what is summed by more than an int or a double, is a ValueError: then the
-stage itself does it (frontends/document/stages_groups.py).
+A key that cannot be compared by its bytes, or a sum that needs more than an int or a double, raises ValueError. The
+stage then does the work itself (frontends/document/stages_groups.py).
 """
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport int64_t, uint8_t
@@ -37,7 +37,7 @@ cdef class Grouping:
     def __cinit__(self, key_path, paths):
         self.key_path = FieldPath(key_path, VALUE_ANY, reading=READING_EXACT)
         self.paths = [None if path is None else FieldPath(path, VALUE_ANY, reading=READING_EXACT) for path in paths]
-        self.places, self.keys = {}, []
+        self.numbers, self.keys = {}, []
         buffer_init(&self.states, NULL, 0)
 
     def __dealloc__(self):
@@ -51,10 +51,10 @@ cdef class Grouping:
         cdef double real
         cdef GroupState *state
         cdef bytes key
-        cdef int found = find(self.key_path, fields, size, &p, &value_size)
-        if found == FIELD_OTHER:
+        cdef int key_state = find(self.key_path, fields, size, &p, &value_size)
+        if key_state == FIELD_OTHER:
             raise ValueError("a key of a group is in an array")
-        if found == FIELD_NULL:
+        if key_state == FIELD_NULL:
             key = b"\0"                                     # missing is null
         else:
             kind = <uint8_t> p[0]
@@ -67,14 +67,14 @@ cdef class Grouping:
                     raise ValueError("a key of a group is not compared by its bytes")
                 if real == <int64_t> real:
                     key = document_encode(<int64_t> real)
-        place = self.places.get(key)
-        if place is None:
-            place = self.places[key] = len(self.keys)
-            self.keys.append(b"\0" if found == FIELD_NULL else PyBytes_FromStringAndSize(p, value_size))
+        group = self.numbers.get(key)
+        if group is None:
+            group = self.numbers[key] = len(self.keys)
+            self.keys.append(b"\0" if key_state == FIELD_NULL else PyBytes_FromStringAndSize(p, value_size))
             checked(buffer_reserve(&self.states, width))
             memset(self.states.data + self.states.size, 0, width)
             self.states.size += width
-        state = <GroupState *> (self.states.data + <size_t> place * width)
+        state = <GroupState *> (self.states.data + <size_t> group * width)
         for i in range(len(self.paths)):
             if self.paths[i] is None:
                 state[i].whole += 1
@@ -106,11 +106,11 @@ cdef class Grouping:
     def groups(self):
         """(encoded key, sum and count of each accumulator) of each group, in the order in which they came."""
         cdef GroupState *state = <GroupState *> self.states.data
-        cdef list found = [], sums
+        cdef list groups = [], sums
         for key in self.keys:
             sums = []
             for _ in self.paths:
                 sums.append((state.real if state.is_real else state.whole, state.count))
                 state += 1
-            found.append((key, sums))
-        return found
+            groups.append((key, sums))
+        return groups

@@ -10,7 +10,7 @@ from .matcher cimport Matcher, Subject
 from .writes cimport Written
 
 cdef struct Entries:
-    Buffer bytes                     # whole keys, one behind the other
+    Buffer bytes                     # whole keys, back to back
     Buffer ends                      # size_t of each: where it ends << 1 | whether no other document may have it
     Buffer key                       # of the entry that is being made
     # of the document whose entries are being added
@@ -18,7 +18,7 @@ cdef struct Entries:
     const char *row_key
     size_t row_key_size
     size_t first                     # its first entry
-    uint64_t taken                   # values found so far
+    uint64_t value_count             # values found so far
     uint32_t nulls                   # in `key`
     bint has_array
 
@@ -28,7 +28,7 @@ cdef void entries_free(Entries *entries) noexcept nogil
 cdef inline size_t entries_count(const Entries *entries) noexcept nogil:
     return entries.ends.size // sizeof(size_t)
 
-# Entry number i; whether no other document may have it.
+# Entry number i; returns whether it is unique.
 cdef inline bint entry_at(const Entries *entries, size_t i, const char **key, size_t *size) noexcept nogil:
     cdef const size_t *ends = <const size_t *> entries.ends.data
     cdef size_t start = ends[i - 1] >> 1 if i else 0
@@ -39,19 +39,19 @@ cdef inline bint entry_at(const Entries *entries, size_t i, const char **key, si
 cdef int fields_of(const char *record, size_t size, const char **fields, size_t *fields_size) noexcept nogil
 # 1: the _id is the first member; 0: the key has it; or a status.
 cdef int first_id(const char *fields, size_t size, const char **id, size_t *id_size) noexcept nogil
-# Sets the _id of a document: its first member, or what its key tells, put into `id`. 0 or a status; `ends` is for its
-# own use.
+# Sets the _id of a document: its first member, or else decoded from its key into `id`. Returns 0 or a status; `ends` is
+# scratch space.
 cdef int identify(const KeyColumn *column, const char *row_key, size_t row_key_size, Subject *document, Buffer *id,
                   Buffer *ends) noexcept nogil
 
-# Adds the entries of a document in all `indexes`, a list of DocumentIndex. False: they are too many in one.
+# Adds the entries of a document in all `indexes`, a list of DocumentIndex. False: one index would get too many.
 cdef bint gather_entries(list indexes, const KeyColumn *id_column, const char *fields, size_t size, const char *row_key,
                          size_t row_key_size, Entries *out) except -1
-# Whether nobody has the unique keys among the entries. `written`: as is_taken.
+# Whether all unique keys among the entries are free. `written`: as for is_taken.
 cdef bint are_free(TransactionCore core, const Entries *entries, Written *written) except -1
 cdef int put_entries(TransactionCore core, const Entries *entries, const char *row_key, size_t row_key_size) except -1
 cdef int delete_entries(TransactionCore core, const Entries *entries) except -1
-# Entries of a document that has changed. False: a unique key is taken, and nothing was written.
+# Updates the entries of a changed document. False: a unique key is taken, and nothing was written.
 cdef bint exchange_entries(TransactionCore core, const Entries *before, const Entries *now, bytes row_key) except -1
 
 cdef class DocumentIndex:            # constant after construction
@@ -59,14 +59,14 @@ cdef class DocumentIndex:            # constant after construction
     cdef const char *start           # its bytes
     cdef size_t start_size
     cdef KeyCodec codec
-    cdef tuple kept                  # what `paths` borrows
+    cdef tuple field_paths           # what `paths` borrows
     cdef const PathReader **paths    # of each part; without steps: the _id
     cdef bint is_unique
     cdef bint nulls_distinct
     cdef bint is_multi_key
-    cdef Matcher predicate           # or None: it has all documents
+    cdef Matcher predicate           # None: the index has all documents
     cdef bint uses_id                # else a subject's `id` may be NULL
-    # Adds the entries of `document`: 0; ENTRIES_REFUSED: the usual way has to; or a status for matcher_checked.
+    # Adds the entries of `document`. Returns 0, ENTRIES_REFUSED, or a status for matcher_checked.
     cdef int append(self, const Subject *document, const char *row_key, size_t row_key_size,
                     Entries *out) noexcept nogil
     cdef int begin(self, uint32_t part, Entries *out) noexcept nogil
@@ -75,4 +75,4 @@ cdef class DocumentIndex:            # constant after construction
     cdef int end(self, bint is_distinct, Entries *out) noexcept nogil
 
 cdef enum:
-    ENTRIES_REFUSED = 1              # too many of one document: for the usual way
+    ENTRIES_REFUSED = 1              # the general path must do it, as for too many entries

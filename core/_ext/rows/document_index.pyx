@@ -3,12 +3,12 @@
     {"_id": 7, "tags": ["a", "b"], "age": 36}               an index over tags and age
         t | index | a | 36 | row key
         t | index | b | 36 | row key                        one for each choice of elements
-        t | index | FF     | row key                        it has an array: document_rows.pyx says why that is told
+        t | index | FF     | row key                        marks an array; document_rows.pyx says why
 
-Of an index that is not multi-key an array is one value.
+An index that is not multi-key treats an array as one value.
 
-The parts of a key are found one inside of the other: each value of the first part is followed by all values of the
-second, and so on, in one buffer that grows and shrinks. A part without any value is NULL.
+Keys are enumerated recursively: each value of the first part is combined with all values of the second, and so on, in
+one buffer that grows and shrinks. A part without any value is NULL.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
@@ -94,15 +94,15 @@ cdef class DocumentIndex:
         self.start, self.start_size = PyBytes_AS_STRING(self.prefix), PyBytes_GET_SIZE(self.prefix)
         self.codec, self.is_unique, self.nulls_distinct, self.predicate = codec, is_unique, nulls_distinct, predicate
         self.is_multi_key = is_multi_key
-        self.kept = tuple([FieldPath(path, VALUE_ANY) for path in paths])
-        if len(self.kept) != codec.count or codec.count == 0:
-            raise ValueError(f"{len(self.kept)} paths for a key of {codec.count}")
+        self.field_paths = tuple([FieldPath(path, VALUE_ANY) for path in paths])
+        if len(self.field_paths) != codec.count or codec.count == 0:
+            raise ValueError(f"{len(self.field_paths)} paths for a key of {codec.count}")
         self.paths = <const PathReader **> calloc(codec.count, sizeof(PathReader *))
         if self.paths == NULL:
             raise MemoryError()
         self.uses_id = predicate is not None and predicate.uses_id
         for i in range(codec.count):
-            self.paths[i] = &(<FieldPath> self.kept[i]).reader
+            self.paths[i] = &(<FieldPath> self.field_paths[i]).reader
             self.uses_id |= self.paths[i].count == 0
 
     def __dealloc__(self):
@@ -117,7 +117,7 @@ cdef class DocumentIndex:
             if status <= 0:
                 return status
         out.row_key, out.row_key_size = row_key, row_key_size
-        out.first, out.taken, out.nulls, out.has_array, out.key.size = entries_count(out), 0, 0, False, 0
+        out.first, out.value_count, out.nulls, out.has_array, out.key.size = entries_count(out), 0, 0, False, 0
         status = buffer_append(&out.key, self.start, self.start_size)
         if status == 0:
             status = self.begin(0, out)
@@ -129,18 +129,18 @@ cdef class DocumentIndex:
         return status
 
     cdef int begin(self, uint32_t part, Entries *out) noexcept nogil:
-        """All values of a part, each with all of the parts behind it."""
-        cdef uint64_t taken = out.taken
+        """Enumerates the values of a part, each combined with those of the later parts."""
+        cdef uint64_t value_count = out.value_count
         cdef int status
         if self.paths[part].count == 0:
             return self.take(part, out.document.id, out.document.id_size, out)
         status = self.walk(part, 0, out.document.data, out.document.size, out)
-        if status == 0 and out.taken == taken:
+        if status == 0 and out.value_count == value_count:
             status = self.take(part, NULL, 0, out)
         return status
 
     cdef int walk(self, uint32_t part, uint32_t step, const char *p, size_t size, Entries *out) noexcept nogil:
-        """What the rest of the path leads to from here."""
+        """Follows the rest of the path from here."""
         cdef const PathReader *path = self.paths[part]
         cdef Container container
         cdef uint64_t i
@@ -161,7 +161,7 @@ cdef class DocumentIndex:
             if status <= 0:
                 return status if status < 0 else self.take(part, NULL, 0, out)
             step += 1
-        if not self.is_multi_key:                           # what its objects have would be an array, too
+        if not self.is_multi_key:                           # the values in its objects would form an array, too
             return ENTRIES_REFUSED
         out.has_array = True
         for i in range(container.piece_count):
@@ -188,7 +188,7 @@ cdef class DocumentIndex:
             status = key_append(&self.codec.column_array[part], p, size, &out.key)
         if status < 0:
             return status
-        out.taken += 1
+        out.value_count += 1
         out.nulls += is_null
         if part + 1 < self.codec.count:
             status = self.begin(part + 1, out)
@@ -199,7 +199,7 @@ cdef class DocumentIndex:
         return status
 
     cdef int end(self, bint is_distinct, Entries *out) noexcept nogil:
-        """The key is complete, but for the row key where others may have these values, too."""
+        """Finishes an entry. The row key is appended unless the entry is unique."""
         cdef size_t end
         cdef int status = buffer_append(&out.bytes, out.key.data, out.key.size)
         if entries_count(out) - out.first == MOST_ENTRIES:
@@ -267,11 +267,11 @@ cdef dict as_dict(const Entries *entries, bytes row_key):
     cdef const char *entry
     cdef size_t size, i
     cdef bint is_distinct
-    cdef dict found = {}
+    cdef dict by_key = {}
     for i in range(entries_count(entries)):
         is_distinct = entry_at(entries, i, &entry, &size)
-        found[PyBytes_FromStringAndSize(entry, size)] = row_key if is_distinct else b""
-    return found
+        by_key[PyBytes_FromStringAndSize(entry, size)] = row_key if is_distinct else b""
+    return by_key
 
 
 cdef bint exchange_entries(TransactionCore core, const Entries *before, const Entries *now, bytes row_key) except -1:

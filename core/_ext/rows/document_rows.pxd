@@ -10,7 +10,7 @@ from ..values.scalars cimport Buffer
 from .document_index cimport DocumentIndex, Entries
 from .writes cimport Written
 
-cdef enum Form:                      # what is given of a document
+cdef enum Form:                      # what a read returns for a document
     FORM_COUNT = 0                   # nothing: how many there are
     FORM_DOCUMENTS = 1               # the dict
     FORM_FOUND = 2                   # (row key, record's object, dict, position of the matching element)
@@ -23,7 +23,8 @@ cdef class DocumentRows:             # constant after construction
     cdef list indexes
     cdef bint keep_id(self, const char *id, size_t size) noexcept
     cdef int put_document(self, dict document, Buffer *key, Buffer *record, Buffer *id) except -1
-    cdef dict document(self, const char *row_key, size_t row_key_size, const char *fields, size_t size, tuple wanted)
+    cdef dict document(self, const char *row_key, size_t row_key_size, const char *fields, size_t size,
+                       tuple projection)
     cdef bint insert_one(self, TransactionCore core, dict document, Written *written) except -1
     cdef int entries_of_rows(self, Scan scan, uint32_t first, size_t skipped, DocumentIndex index, Entries *out,
                              Buffer *ends) noexcept nogil

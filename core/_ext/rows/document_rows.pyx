@@ -4,12 +4,12 @@
     t | index | value ... | row key           -> (empty); a unique one: t | index | value ... -> row key
     t | index | FF or 00 | row key            -> (empty)   of a document with an array at an indexed path
 
-An _id whose key does not tell its very value (a float, a decimal, an object) is the first member of the object, too.
-The last kind of entry stands where no value of the first part can stand, before or behind all others. It tells whether
-an index has arrays: without any, a range may have two bounds, and its order is the order of the documents.
+An _id that its key cannot restore exactly (a float, a decimal, an object) is also the first member of the object. The
+last kind of entry sorts before or after all values of the first part. It tells whether an index has arrays: without
+any, a range may have two bounds, and the index's order is the order of the documents.
 
-This is core/tables/layout.py and writer.py for flexible tables; tests compare the two. What is not plain is refused
-before anything is written, and the caller goes the usual way: errors come from there.
+This mirrors core/tables/layout.py and writer.py for flexible tables; tests compare the two. A complex case is refused
+before anything is written, and the caller takes the general path, which raises the errors.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
@@ -79,12 +79,13 @@ cdef class DocumentRows:
         document_append_fields(document, self.keep_id(id.data, id.size), record)
         return 0
 
-    cdef dict document(self, const char *row_key, size_t row_key_size, const char *fields, size_t size, tuple wanted):
+    cdef dict document(self, const char *row_key, size_t row_key_size, const char *fields, size_t size,
+                       tuple projection):
         cdef char storage[STACK_BYTES]
         cdef Buffer id, ends
         cdef dict members = {}
         cdef const char *p = row_key
-        if wanted is None or b"_id" in wanted:
+        if projection is None or b"_id" in projection:
             buffer_init(&id, storage, STACK_BYTES)
             buffer_init(&ends, NULL, 0)
             try:
@@ -93,7 +94,7 @@ cdef class DocumentRows:
             finally:
                 buffer_free(&id)
                 buffer_free(&ends)
-        document_to_fields(fields, size, wanted, members)
+        document_to_fields(fields, size, projection, members)
         return members
 
     def decode(self, bytes row_key not None, bytes fields not None):
@@ -146,12 +147,12 @@ cdef class DocumentRows:
             buffer_free(&id)
             buffer_free(&record)
 
-    def equal(self, Py_ssize_t place, value, uint32_t most, bytes version not None):
+    def equal(self, Py_ssize_t index_number, value, uint32_t most, bytes version not None):
         cdef char storage[STACK_BYTES]
         cdef char record_storage[ROW_STACK_BYTES]
-        cdef DocumentIndex index = self.indexes[place]
+        cdef DocumentIndex index = self.indexes[index_number]
         cdef Buffer id, record
-        cdef list found = []
+        cdef list documents = []
         cdef _Rows rows = _Rows.__new__(_Rows)
         cdef _RowKeys row_keys = _RowKeys.__new__(_RowKeys)
         cdef size_t skipped = PyBytes_GET_SIZE(self.prefix), size, key_size
@@ -171,7 +172,7 @@ cdef class DocumentRows:
             start = index.prefix[PREFIX_BYTES:] + PyBytes_FromStringAndSize(record.data, record.size)
             rows.begin(self.engine, None, snapshot, start, start + b"\xff" * 8, most + 1, False)
             while row_keys.gather(rows, self.prefix, index.codec):
-                if len(found) + row_keys.count > most:
+                if len(documents) + row_keys.count > most:
                     return STALE
                 row_keys.prefetch(self.engine)
                 for i in range(row_keys.count):
@@ -180,8 +181,8 @@ cdef class DocumentRows:
                     if read_committed(self.engine, key, key_size, key_hash(key, key_size), snapshot, &record) == 0:
                         checked(damaged("an index leads to a document that is not there"))
                     checked(fields_of(record.data, record.size, &fields, &size))
-                    found.append(self.document(key + skipped, key_size - skipped, fields, size, None))
-            return found
+                    documents.append(self.document(key + skipped, key_size - skipped, fields, size, None))
+            return documents
         finally:
             self.engine.close_snapshot(snapshot)
             buffer_free(&id)
@@ -334,7 +335,7 @@ cdef class DocumentRows:
 
     cdef int entries_of_rows(self, Scan scan, uint32_t first, size_t skipped, DocumentIndex index, Entries *out,
                              Buffer *ends) noexcept nogil:
-        """Those of the gathered rows; as DocumentIndex.append."""
+        """The entries of the rows in the scan's buffer; returns as DocumentIndex.append."""
         cdef size_t end
         cdef const char *row_key
         cdef Buffer id, spare

@@ -18,17 +18,17 @@ cdef class DocumentScan:
     cdef Py_ssize_t range_next
     cdef bint is_reverse
     cdef set seen                    # row keys, where documents may come more than once; else None
-    cdef tuple wanted
+    cdef tuple projection
     cdef _Rows rows                  # of the range that is being read, or None
     cdef _RowKeys keys
     cdef uint32_t key_next
     cdef bint is_running
     cdef uint64_t examined
-    cdef size_t given_bytes          # by the running fetch()
+    cdef size_t returned_bytes       # by the running fetch()
     cdef Grouping grouping
     cdef object check                # called every so often; may raise
     cdef bint open_range(self) except -1
-    cdef int straight(self, Py_ssize_t most, int form, list found) except -1
-    cdef int through(self, Py_ssize_t most, int form, list found) except -1
-    cdef int give(self, int form, const char *row_key, size_t row_key_size, const char *fields, size_t size,
-                  int64_t position, list found) except -1
+    cdef int read_direct(self, Py_ssize_t most, int form, list results) except -1
+    cdef int read_indexed(self, Py_ssize_t most, int form, list results) except -1
+    cdef int emit(self, int form, const char *row_key, size_t row_key_size, const char *fields, size_t size,
+                  int64_t position, list results) except -1

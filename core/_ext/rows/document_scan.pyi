@@ -9,19 +9,19 @@ from phantomdb.core._ext.storage.transaction import TransactionCore
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 
 class DocumentScan:
-    """The documents of some ranges that match, a few at a time: as the transaction sees them when a range begins.
-    `ranges`: of keys of the collection, or of an index with the codec `index`. `may_repeat`: an index may lead to a
-    document more than once; it is given once. `wanted`: names of the fields that are decoded, None for all. `check`:
-    called every so often; what it raises ends the call."""
+    """The matching documents of some ranges, a few at a time, as the transaction sees them when a range begins.
+    `ranges`: of the collection's keys, or of an index with the codec `index`. `may_repeat`: an index may lead to a
+    document more than once; it is returned once. `projection`: the names of the fields to decode, None for all.
+    `check`: called now and then; what it raises ends the call."""
 
     def __new__(cls, table: DocumentRows, core: TransactionCore, matcher: Matcher | None, index: KeyCodec | None,
                 ranges: Iterable[tuple[bytes, bytes]], is_reverse: bool = False, may_repeat: bool = False,
-                wanted: Sequence[str] | None = None, check: Callable[[], None] | None = None) -> Self: ...
+                projection: Sequence[str] | None = None, check: Callable[[], None] | None = None) -> Self: ...
     @property
     def examined_count(self) -> int:
         """Documents looked at so far."""
     def group(self, grouping: Grouping) -> None:
-        """All documents into groups. ValueError: a value needs more than this can do."""
+        """Adds all documents to the groups. ValueError: a value needs the general path."""
     def fetch(self, most: int, form: int = 1) -> Any:
-        """Up to `most` documents, fewer where they are large, none at the end. DOCUMENTS: a list of them. FOUND: (row
-        key, encoded fields, document, position of the element that matched or -1) of each. COUNT: how many they are."""
+        """Up to `most` documents; fewer if they are large, none at the end. DOCUMENTS: a list of them. FOUND: (row key,
+        encoded fields, document, position of the element that matched or -1) of each. COUNT: their number."""

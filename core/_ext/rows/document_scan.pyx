@@ -18,7 +18,7 @@ from .row_reader cimport ROW_STACK_BYTES, _RowKeys, _Rows, read_own
 
 cdef enum:
     STACK_BYTES = 256
-    MOST_BYTES = 1 << 20             # of encoded documents that one call gives, or one document
+    MOST_BYTES = 1 << 20             # of encoded documents in one call; a single one may be larger
 
 
 cdef inline int damaged(const char *message) noexcept nogil:
@@ -33,11 +33,11 @@ cdef class DocumentScan:
     """The documents of some ranges that match, a few at a time."""
 
     def __cinit__(self, DocumentRows table not None, TransactionCore core not None, Matcher matcher, KeyCodec index,
-                  ranges, bint is_reverse=False, bint may_repeat=False, wanted=None, check=None):
+                  ranges, bint is_reverse=False, bint may_repeat=False, projection=None, check=None):
         self.table, self.core, self.matcher, self.index = table, core, matcher, index
         self.ranges, self.is_reverse, self.check = list(ranges), is_reverse, check
         self.seen = set() if may_repeat else None
-        self.wanted = None if wanted is None else tuple([name.encode() for name in wanted])
+        self.projection = None if projection is None else tuple([name.encode() for name in projection])
 
     @property
     def examined_count(self):
@@ -45,29 +45,29 @@ cdef class DocumentScan:
         return self.examined
 
     def fetch(self, Py_ssize_t most, int form=FORM_DOCUMENTS):
-        cdef list found = []
+        cdef list results = []
         cdef int count = 0
         cdef uint32_t rounds = 0, unchecked = 1 if self.matcher is not None and self.matcher.calls_python else 16
         if self.is_running:
             raise ValueError("the cursor is being read by another thread")
         self.core.require_open()
-        self.is_running, self.given_bytes = True, 0
+        self.is_running, self.returned_bytes = True, 0
         try:
-            while count < most and self.given_bytes < MOST_BYTES and (self.rows is not None or self.open_range()):
+            while count < most and self.returned_bytes < MOST_BYTES and (self.rows is not None or self.open_range()):
                 rounds += 1
                 if rounds % unchecked == 0:
                     PyErr_CheckSignals()
                     if self.check is not None:
                         self.check()
                 if self.index is None:
-                    count += self.straight(most - count, form, found)
+                    count += self.read_direct(most - count, form, results)
                 else:
-                    count += self.through(most - count, form, found)
+                    count += self.read_indexed(most - count, form, results)
             if self.rows is not None:
                 self.rows.leave()
         finally:
             self.is_running = False
-        return found if form == FORM_DOCUMENTS or form == FORM_FOUND else count
+        return results if form == FORM_DOCUMENTS or form == FORM_FOUND else count
 
     def group(self, Grouping grouping not None):
         self.grouping = grouping
@@ -75,7 +75,7 @@ cdef class DocumentScan:
             pass
 
     cdef bint open_range(self) except -1:
-        """The next range; whether there is one."""
+        """Opens the next range; False if there is none."""
         if self.range_next == len(self.ranges):
             return False
         start, stop = self.ranges[self.range_next]
@@ -87,8 +87,8 @@ cdef class DocumentScan:
             self.key_next = 0
         return True
 
-    cdef int straight(self, Py_ssize_t most, int form, list found) except -1:
-        """Of the rows gathered, up to `most` documents; how many."""
+    cdef int read_direct(self, Py_ssize_t most, int form, list results) except -1:
+        """Reads up to `most` matching documents from the scan's buffer, and returns their number."""
         cdef uint32_t matches[64]
         cdef int64_t positions[64]
         cdef size_t skipped = PyBytes_GET_SIZE(self.table.prefix) - PREFIX_BYTES
@@ -140,16 +140,16 @@ cdef class DocumentScan:
                 for i in range(count):
                     row = &scan.rows[matches[i]]
                     checked(fields_of(scan.buffer + row.value_offset, row.value_size, &fields, &size))
-                    self.give(form, scan.buffer + row.key_offset + skipped, row.key_size - skipped, fields, size,
-                              positions[i], found)
+                    self.emit(form, scan.buffer + row.key_offset + skipped, row.key_size - skipped, fields, size,
+                              positions[i], results)
             scan.row_next = at
             return count
         finally:
             buffer_free(&id)
             buffer_free(&ends)
 
-    cdef int through(self, Py_ssize_t most, int form, list found) except -1:
-        """The document to which the next entry leads: 1, or 0: it does not match."""
+    cdef int read_indexed(self, Py_ssize_t most, int form, list results) except -1:
+        """Reads the document of the next index entry. Returns 1, or 0 if it does not match."""
         cdef char storage[ROW_STACK_BYTES]
         cdef char id_storage[STACK_BYTES]
         cdef size_t skipped = PyBytes_GET_SIZE(self.table.prefix), size, key_size
@@ -189,23 +189,23 @@ cdef class DocumentScan:
                 if not matcher_checked(matcher_test(self.matcher.root, &subject)):
                     return 0
             if form != FORM_COUNT:
-                self.give(form, key + skipped, key_size - skipped, fields, size, subject.position, found)
+                self.emit(form, key + skipped, key_size - skipped, fields, size, subject.position, results)
             return 1
         finally:
             buffer_free(&record)
             buffer_free(&id)
             buffer_free(&ends)
 
-    cdef int give(self, int form, const char *row_key, size_t row_key_size, const char *fields, size_t size,
-                  int64_t position, list found) except -1:
+    cdef int emit(self, int form, const char *row_key, size_t row_key_size, const char *fields, size_t size,
+                  int64_t position, list results) except -1:
         cdef dict document
         if form == FORM_GROUPED:
             return self.grouping.add(fields, size)
-        self.given_bytes += size
-        document = self.table.document(row_key, row_key_size, fields, size, self.wanted)
+        self.returned_bytes += size
+        document = self.table.document(row_key, row_key_size, fields, size, self.projection)
         if form == FORM_DOCUMENTS:
-            found.append(document)
+            results.append(document)
         else:
-            found.append((PyBytes_FromStringAndSize(row_key, row_key_size), PyBytes_FromStringAndSize(fields, size),
-                          document, position))
+            results.append((PyBytes_FromStringAndSize(row_key, row_key_size), PyBytes_FromStringAndSize(fields, size),
+                            document, position))
         return 0

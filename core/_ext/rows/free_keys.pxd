@@ -1,4 +1,4 @@
-# Whether the keys of new rows are free, where they come in order: one look for many of them.
+# Checks whether the keys of new rows are free; if they come in order, one lookup serves many.
 from libc.stdint cimport int64_t, uint32_t
 from libc.stddef cimport size_t
 
@@ -8,15 +8,15 @@ from .writes cimport Written
 
 cdef class FreeKeys:                 # of the rows that one call adds to a table
     cdef Buffer last                 # whole key of the row before; empty: there is none
-    cdef Buffer taken                # the next key that is taken, at or behind `last`; all up to it are free
-    cdef bint is_known               # `taken` is; empty: all are free
-    cdef uint32_t in_order           # rows since one came out of order, or a look was of little use
-    cdef uint32_t served             # rows that the last look has answered
+    cdef Buffer next_taken           # the next existing key at or after `last`; all before it are free
+    cdef bint has_looked_up          # `next_taken` is valid; if it is empty, all keys are free
+    cdef uint32_t in_order           # rows since one came out of order, or a lookup did not pay off
+    cdef uint32_t served             # rows that the last lookup has served
     cdef int64_t last_number
     cdef bint is_run                 # `last` is the end of the range of the read set at run_index
     cdef size_t run_index
     # As is_taken(). `number`: the key's only value, where that is a whole number; else `has_number` is False.
     cdef bint is_taken(self, TransactionCore core, const char *key, size_t key_size, int64_t number, bint has_number,
                        Written *written) except -1
-    cdef int look(self, TransactionCore core, const char *key, size_t key_size) except -1
+    cdef int look_up(self, TransactionCore core, const char *key, size_t key_size) except -1
     cdef int remember(self, TransactionCore core, const char *key, size_t key_size, bint follows) except -1

@@ -1,4 +1,4 @@
-"""Whether the keys of new rows are free, where they come in order."""
+"""Checks whether the keys of new rows are free; if they come in order, one lookup serves many."""
 
 class FreeKeys:
-    """Of the rows that one call adds to a table."""
+    """For the rows that one call adds to a table."""

@@ -1,10 +1,10 @@
-"""New rows mostly come in the order of their keys, behind those that are there. Then one look answers for many.
+"""New rows mostly come in key order, after the existing ones. Then one lookup shows that many keys are free.
 
-    rows there      ... 41 42                       90 91 ...
-    new rows                   50 51 52 ... 88               the next key behind 50 is 90: all of them are free
+    existing rows    ... 41 42                       90 91 ...
+    new rows                   50 51 52 ... 88               the next key after 50 is 90: all of them are free
 
-The commit still validates each key. Whole numbers that follow one another are one range of the read set, in which no
-other key can be, so that no other transaction is refused for it.
+The commit still validates each key. Consecutive integers become one range of the read set; no other key fits in that
+range, so it causes no extra conflicts.
 """
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport int64_t
@@ -24,7 +24,7 @@ from .writes cimport Written, is_taken
 
 cdef enum:
     TABLE_BYTES = 5                  # of a key: prefix and id
-    ROWS_BEFORE_LOOK = 16            # in order, before it is worth a scan
+    ROWS_BEFORE_LOOKUP = 16          # in order, before it is worth a scan
 
 
 cdef inline int checked(int status) except -1:
@@ -32,33 +32,33 @@ cdef inline int checked(int status) except -1:
 
 
 cdef class FreeKeys:
-    """Of the rows that one call adds to a table."""
+    """For the rows that one call adds to a table."""
 
     def __cinit__(self):
         buffer_init(&self.last, NULL, 0)
-        buffer_init(&self.taken, NULL, 0)
+        buffer_init(&self.next_taken, NULL, 0)
 
     def __dealloc__(self):
         buffer_free(&self.last)
-        buffer_free(&self.taken)
+        buffer_free(&self.next_taken)
 
     cdef bint is_taken(self, TransactionCore core, const char *key, size_t key_size, int64_t number, bint has_number,
                        Written *written) except -1:
         cdef bint follows = has_number and self.last.size and number == self.last_number + 1
         cdef bint is_free = False
         if self.last.size == 0 or compare_keys(self.last.data, self.last.size, key, key_size) >= 0:
-            self.in_order, self.is_known = 0, False
+            self.in_order, self.has_looked_up = 0, False
         else:
             self.in_order += 1
-        if self.in_order >= ROWS_BEFORE_LOOK and write_set_is_behind(core.writes, key, key_size):
-            if not self.is_known or (self.taken.size and compare_keys(key, key_size, self.taken.data,
-                                                                      self.taken.size) >= 0):
-                if self.is_known and self.served < ROWS_BEFORE_LOOK:
-                    self.in_order, self.is_known = 0, False              # old and new rows take turns
+        if self.in_order >= ROWS_BEFORE_LOOKUP and write_set_is_behind(core.writes, key, key_size):
+            if not self.has_looked_up or (self.next_taken.size and compare_keys(key, key_size, self.next_taken.data,
+                                                                                self.next_taken.size) >= 0):
+                if self.has_looked_up and self.served < ROWS_BEFORE_LOOKUP:
+                    self.in_order, self.has_looked_up = 0, False         # old and new rows alternate
                 else:
-                    self.look(core, key, key_size)
-            is_free = self.is_known and (self.taken.size == 0 or compare_keys(
-                key, key_size, self.taken.data, self.taken.size) < 0)
+                    self.look_up(core, key, key_size)
+            is_free = self.has_looked_up and (self.next_taken.size == 0 or compare_keys(
+                key, key_size, self.next_taken.data, self.next_taken.size) < 0)
         if is_free:
             self.served += 1
             self.remember(core, key, key_size, follows)
@@ -70,7 +70,7 @@ cdef class FreeKeys:
         checked(buffer_append(&self.last, key, key_size))
         return False
 
-    cdef int look(self, TransactionCore core, const char *key, size_t key_size) except -1:
+    cdef int look_up(self, TransactionCore core, const char *key, size_t key_size) except -1:
         """Finds the next key that is taken."""
         cdef bytes start = PyBytes_FromStringAndSize(key + PREFIX_BYTES, key_size - PREFIX_BYTES)
         cdef bytes table = start[:TABLE_BYTES - PREFIX_BYTES]
@@ -78,20 +78,20 @@ cdef class FreeKeys:
         cdef Scan scan = open_scan(core.engine, ROWS_PREFIX, start, stop[1:] if stop[0] == 0 else None, False, 1,
                                    core.snapshot_ts, NULL, NULL, 0)
         core.has_read = True
-        self.taken.size, self.served, self.is_known = 0, 0, True
+        self.next_taken.size, self.served, self.has_looked_up = 0, 0, True
         if scan.refill():
-            checked(buffer_byte(&self.taken, ROWS_PREFIX))
-            checked(buffer_append(&self.taken, scan.buffer + scan.rows[0].key_offset, scan.rows[0].key_size))
+            checked(buffer_byte(&self.next_taken, ROWS_PREFIX))
+            checked(buffer_append(&self.next_taken, scan.buffer + scan.rows[0].key_offset, scan.rows[0].key_size))
         scan.close()
         return 0
 
     cdef int remember(self, TransactionCore core, const char *key, size_t key_size, bint follows) except -1:
-        """The commit validates that the key is free."""
+        """Adds the key to the read set, so that the commit validates that it is free."""
         cdef int status
         if not follows:
             self.is_run = False
             return remember(core, key, key_size, key_hash(key, key_size))
-        self.last.size = 0                                  # for the end of the range: just behind the key
+        self.last.size = 0                                  # reused for the range's end, just after the key
         checked(buffer_append(&self.last, key, key_size))
         checked(buffer_byte(&self.last, 0))
         if self.is_run:

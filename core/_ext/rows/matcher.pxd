@@ -15,7 +15,7 @@ cdef struct Operand:                 # an encoded value
     const char *data
     size_t size
 
-cdef struct Node:                    # constant after construction; Matcher owns what the pointers show
+cdef struct Node:                    # constant after construction; Matcher owns what it points to
     int operator
     uint32_t step_count
     Step *steps
@@ -36,7 +36,7 @@ cdef struct Node:                    # constant after construction; Matcher owns
 cdef struct Subject:                 # what is being tested
     const char *data
     size_t size
-    const char *id                   # the document of the field _id where it is kept apart, else NULL
+    const char *id                   # the encoded _id if it is stored separately, else NULL
     size_t id_size
     int64_t position                 # of the element that decided in the outermost array, or -1
 
@@ -47,9 +47,9 @@ cdef int matcher_checked(int status) except -1
 cdef class Matcher:
     cdef Node *root
     cdef bint uses_id                # it looks at the field _id of the whole document
-    cdef bint calls_python           # for which one document may take long
+    cdef bint calls_python           # so one document may take long
     cdef list allocated              # addresses, to be freed
-    cdef list kept                   # objects whose bytes nodes show, functions
+    cdef list referenced             # the bytes and functions that nodes point to
     cdef Node *build(self, tuple tree, int depth) except NULL
     cdef int set_value(self, Operand *operand, bytes value) except -1
     cdef int set_step(self, Step *step, str name) except -1

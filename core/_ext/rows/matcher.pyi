@@ -4,13 +4,13 @@ from typing import Any, Self
 from typing_extensions import Buffer
 
 class Matcher:
-    """A filter, made from a tree of tuples; frontends/document/filters.py makes them. KeyError, TypeError, ValueError:
-    the tree is none."""
+    """A filter, built from a tree of tuples (frontends/document/filters.py). KeyError, TypeError, ValueError: the tree
+    is invalid."""
 
     def __new__(cls, tree: tuple[Any, ...]) -> Self: ...
     def matches(self, document: Buffer, identity: Buffer | None = None) -> bool:
-        """Whether an encoded object matches. `identity`: its field _id, encoded, where it is kept apart.
-        CorruptionError: it is no object. What functions in the filter raise is passed on."""
+        """Whether an encoded object matches. `identity`: its encoded _id, if that is stored separately.
+        CorruptionError: it is not an object. Exceptions of functions in the filter propagate."""
     def find(self, document: Buffer, identity: Buffer | None = None) -> int | None:
         """None: it does not match. Else the position, in the outermost array that the filter went through, of the
         element that matched; -1 where it went through none."""

@@ -9,9 +9,9 @@
     whole                                a Python function of the whole document: $expr, $jsonSchema
 
 A path goes through arrays: a step is looked for in each element that is an object, and a number also names an element.
-Where the path ends in an array, its elements are tested one by one and then the array itself; not so for size, values
-and objects. A field that is not there is tested once, as missing. Through elements that are no objects a path leads
-nowhere. frontends/document/filters.py makes the trees.
+If the path ends in an array, its elements are tested one by one and then the array itself, except for size, values and
+objects. An absent field is tested once, as missing. A path does not continue through elements that are not objects.
+frontends/document/filters.py builds the trees.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.object cimport PyObject
@@ -73,7 +73,7 @@ cdef dict BITS = {"all set": 0, "any set": 1, "all clear": 2, "any clear": 3}
 
 
 cdef int node_size(int operator) noexcept:
-    """Of the tuple a node is made from."""
+    """The length of the tuple that describes a node."""
     if operator == OPERATOR_NOT or operator == OPERATOR_EXISTS or operator == OPERATOR_WHOLE:
         return 2
     return 4 if operator == OPERATOR_MOD or operator == OPERATOR_REGEX or operator == OPERATOR_BITS else 3
@@ -309,7 +309,7 @@ cdef int test_value(const Node *node, const char *p, size_t size, int depth, int
 # -------------------------------------------------------------------- paths
 
 cdef int test_leaf(const Node *node, const char *p, size_t size, int depth, int64_t *position) noexcept nogil:
-    """What a path leads to: where it is an array, its elements and then itself."""
+    """Tests the value at the end of a path: for an array, its elements and then the array itself."""
     cdef Container container
     cdef const char *piece
     cdef size_t piece_size
@@ -362,8 +362,8 @@ cdef int walk_array(const Node *node, uint32_t step, const Container *array, int
 
 cdef int walk(const Node *node, uint32_t step, const Container *start, const Subject *subject, int depth,
               int64_t *position) noexcept nogil:
-    """A path, from `step` on, in an object; of an array its elements are the members. `subject` where it is the whole
-    document, whose _id may be kept apart."""
+    """Follows a path from `step` on in an object; an array's elements count as its members. `subject` is set if the
+    object is the whole document, whose _id may be stored separately."""
     cdef Container container = start[0]
     cdef const Step *name
     cdef const char *p
@@ -443,7 +443,7 @@ cdef class Matcher:
     """A filter, made from a tree; see the head of this file."""
 
     def __cinit__(self, tree):
-        self.allocated, self.kept = [], []
+        self.allocated, self.referenced = [], []
         self.root = self.build(tree, 0)
 
     def __dealloc__(self):
@@ -471,7 +471,7 @@ cdef class Matcher:
         if node.operator <= OPERATOR_NOT:
             operands = tree[1:]
         elif node.operator == OPERATOR_WHOLE:
-            self.kept.append(tree[1])
+            self.referenced.append(tree[1])
             node.function = <PyObject *> tree[1]
             self.uses_id = self.calls_python = True
             return node
@@ -511,22 +511,22 @@ cdef class Matcher:
             for i in range(node.position_count):
                 node.positions[i] = operands[i]
         elif node.operator == OPERATOR_REGEX:
-            self.kept.append(tree[2])
+            self.referenced.append(tree[2])
             node.function = <PyObject *> tree[2]
             self.set_value(&node.value, tree[3])
             self.calls_python = True
         return node
 
     cdef int set_value(self, Operand *operand, bytes value) except -1:
-        self.kept.append(value)
+        self.referenced.append(value)
         operand.data, operand.size = PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value)
         if operand.size == 0 or document_class(<uint8_t> operand.data[0]) < 0:
-            raise ValueError("a value of a filter is no document")
+            raise ValueError("a value of a filter is not a document")
         return 0
 
     cdef int set_step(self, Step *step, str name) except -1:
         cdef bytes text = name.encode()
-        self.kept.append(text)
+        self.referenced.append(text)
         step.name, step.name_size = PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)
         step.index = -1
         if text.isdigit() and len(text) < 10 and (len(text) == 1 or text[0] != 48):
@@ -534,19 +534,19 @@ cdef class Matcher:
         return 0
 
     def matches(self, document, identity=None):
-        """Whether an encoded object matches. `identity`: its field _id, encoded, where it is kept apart."""
+        """Whether an encoded object matches. `identity`: its encoded _id, if that is stored separately."""
         return self.find(document, identity) is not None
 
     def find(self, document, identity=None):
         """None: it does not match. Else the position, in the outermost array that the filter went through, of the
         element that matched; -1 where it went through none."""
-        cdef Input given, apart
+        cdef Input source, apart
         cdef Subject subject
         cdef int status
         subject.id, subject.id_size = NULL, 0
-        input_open(&given, document, "a document")
+        input_open(&source, document, "a document")
         try:
-            subject.data, subject.size = given.data, given.size
+            subject.data, subject.size = source.data, source.size
             if identity is None:
                 status = matcher_test(self.root, &subject)
             else:
@@ -557,22 +557,22 @@ cdef class Matcher:
             matcher_checked(status)
             return subject.position if status else None
         finally:
-            input_close(&given)
+            input_close(&source)
 
     def select(self, list documents not None):
         """The positions of those that match in a list of encoded objects (bytes), in one go without the GIL."""
-        cdef Py_ssize_t count = len(documents), i, found = 0
+        cdef Py_ssize_t count = len(documents), i, match_count = 0
         cdef Operand *operands = <Operand *> malloc((count + 1) * sizeof(Operand))
         cdef Subject subject
         cdef bytes data
-        cdef list kept = list(documents)
+        cdef list referenced = list(documents)
         cdef int status = 0
         if operands == NULL:
             raise MemoryError()
         subject.id, subject.id_size = NULL, 0
         try:
             for i in range(count):
-                data = kept[i]
+                data = referenced[i]
                 operands[i].data, operands[i].size = PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data)
             with nogil:
                 for i in range(count):
@@ -580,9 +580,9 @@ cdef class Matcher:
                     status = matcher_test(self.root, &subject)
                     if status < 0:
                         break
-                    operands[found].size = i                # of one that was read
-                    found += status
+                    operands[match_count].size = i          # reuses a slot that was read
+                    match_count += status
             matcher_checked(status)
-            return [operands[i].size for i in range(found)]
+            return [operands[i].size for i in range(match_count)]
         finally:
             free(operands)

@@ -1,4 +1,4 @@
-"""Operators that keep rows: sorting, joining by hash, grouping, telling duplicates apart, one after the other."""
+"""Operators that buffer rows: sort, hash join, grouping, DISTINCT, and also appending and WITH."""
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final
 
@@ -17,25 +17,24 @@ CALL: Final[int]                         # state = make(); state.add(*values) fo
 _Compared = Callable[[Any], Any] | None  # what to compare a value by, None for itself
 
 class Collector(Operator):
-    """Has its rows in `kept`, each a tuple of what belongs at `saved`; all are there before the first is given."""
+    """Buffers all its rows before it returns the first, each as a tuple of the values at the positions `saved`."""
 
 class SortRows(Collector):
-    """Rows in the order of `keys`: (expression, what to compare its values by, or None for themselves, is it
-    descending, do NULLs come first)."""
+    """Rows in the order of `keys`: (expression, sort key function or None, is_descending, nulls_first)."""
 
     def __init__(self, source: Operator, keys: Iterable[tuple[RowExpression, _Compared, bool, bool]],
                  saved: Iterable[int]) -> None: ...
 
 class WindowRows(Collector):
-    """Rows with values that are computed of all of them. `compute` gets the values of `expressions` for each row, and
-    gives the rows in the order in which they are to come: (number of the row, values for `positions`)."""
+    """Rows with window function values. `compute` gets the values of `expressions` for each row, and returns (row
+    number, values for `positions`) in output order."""
 
     def __init__(self, source: Operator, expressions: Iterable[RowExpression],
                  compute: Callable[[list[tuple[Any, ...]]], list[tuple[int, tuple[Any, ...]]]], saved: Iterable[int],
                  positions: Iterable[int]) -> None: ...
 
 class Accumulator:
-    """What an aggregate has of one group."""
+    """The state of one aggregate for one group."""
 
 class Folding:
     """One aggregate: see AggregateRows."""
@@ -44,30 +43,31 @@ class Folding:
                  distinct: _Compared, finish: Any) -> None: ...
 
 class AggregateRows(Collector):
-    """A row for each group: `keys` are (expression, what to compare its values by, or None); `folds` (one of the
-    constants above, arguments, condition or None, None or what tells different values apart, make or finish or None).
-    Where there are no keys there is one group, also of no rows. `saved`: positions of the keys, then of the folds."""
+    """A row for each group. `keys`: (expression, key function or None). `folds`: (one of the constants above,
+    arguments, condition or None, key function for DISTINCT or None, make or finish or None). Without keys there is one
+    group, even of no rows. `saved`: positions of the keys, then of the folds."""
 
     def __init__(self, source: Operator, keys: Iterable[tuple[RowExpression, _Compared]],
                  folds: Iterable[tuple[int, Iterable[RowExpression], RowExpression | None, _Compared, Any]],
                  saved: Iterable[int]) -> None: ...
 
 class DistinctRows(Operator):
-    """The first row of those that are equal in all `keys`: (expression, what to compare its values by, or None)."""
+    """The first of the rows that are equal in all `keys`: (expression, key function or None)."""
 
     def __init__(self, source: Operator, keys: Iterable[tuple[RowExpression, _Compared]]) -> None: ...
 
 class KeyedRows(Operator):
-    """The rows of `source` whose `key` equals `wanted`, which is about the rows around: `source` is not, so it is read
-    once in a run, however often this is started. `functions`: as of HashJoin; `saved`: positions of the columns."""
+    """The rows of `source` whose `key` equals `probe`, which depends on the outer rows. `source` does not, so it is
+    read once per run, however often this is started. `functions`: as for HashJoin; `saved`: positions of the
+    columns."""
 
-    def __init__(self, source: Operator, key: Iterable[RowExpression], wanted: Iterable[RowExpression],
+    def __init__(self, source: Operator, key: Iterable[RowExpression], probe: Iterable[RowExpression],
                  functions: Iterable[_Compared], saved: Iterable[int]) -> None: ...
 
 class HashJoin(Operator):
-    """The rows of `left` with those of `right` that have the same key and for which all tests are true. `functions`:
-    what to compare the values of a key by, None for themselves. `saved`: positions of the right columns. The modes are
-    those of NestedLoop."""
+    """Joins the rows of `left` with those of `right` that have the same key and pass all tests. `functions`: a key
+    function or None for each value of the key. `saved`: positions of the right columns. The modes are those of
+    NestedLoop."""
 
     def __init__(self, left: Operator, right: Operator, left_key: Iterable[RowExpression],
                  right_key: Iterable[RowExpression], functions: Iterable[_Compared], mode: int,
@@ -81,13 +81,13 @@ class AppendRows(Operator):
                  targets: Iterable[int]) -> None: ...
 
 class CommonRows:
-    """The rows of a query of WITH, which are the same in the whole run: computed when somebody first reads them.
-    `outputs`: positions of its columns."""
+    """The rows of a WITH query. They are the same for the whole run, and are computed on first read. `outputs`:
+    positions of its columns."""
 
     def __init__(self, source: Operator | None, outputs: Iterable[int]) -> None: ...
     def repeat(self, step: Operator, outputs: Iterable[int], latest: CommonRows,
                functions: list[Callable[[Any], Any] | None] | None) -> None:
-        """Adds to the rows what `step` makes of the latest ones, until that is nothing new."""
+        """Makes it recursive: applies `step` to the latest rows until it gives no new ones."""
 
 class CommonScanRows(Operator):
     """The rows of `table`, at `base` of the frame."""

@@ -1,8 +1,7 @@
-"""Operators that keep rows: sorting, joining by hash, grouping, telling duplicates apart, one after the other. See
-row_operators.pyx.
+"""Operators that buffer rows: sort, hash join, grouping, DISTINCT, and also appending and WITH. See row_operators.pyx.
 
-What is kept of a row is a tuple of the columns somebody still reads. A value that Python does not compare as SQL does
-goes through a function first (values/ordering.py), so that a dictionary and list.sort do what GROUP BY and ORDER BY
+A buffered row is a tuple of the columns that are still needed. A value that Python compares differently from SQL goes
+through a key function first (values/ordering.py), so that a dictionary and list.sort do what GROUP BY and ORDER BY
 mean.
 """
 cimport cython
@@ -34,29 +33,29 @@ cdef enum JoinMode:                  # row_operators.pyx has the same
 
 
 cdef class Collector(Operator):
-    """Has its rows in `kept`, each a tuple of what belongs at `saved`; all are there before the first is given."""
+    """Buffers all its rows before it returns the first, each as a tuple of the values at the positions `saved`."""
 
     cdef Operator source
     cdef tuple saved
-    cdef list kept                   # None: not collected yet
-    cdef Py_ssize_t kept_next
+    cdef list buffered               # None: not collected yet
+    cdef Py_ssize_t buffered_next
 
     cdef int start(self, Execution execution) except -1:
-        self.kept = None
+        self.buffered = None
         return start(self.source, execution)
 
     cdef int next(self, Execution execution) except -1:
-        if self.kept is None:
-            self.kept = self.collected(execution)
-            self.kept_next = 0
-        if self.kept_next == len(self.kept):
+        if self.buffered is None:
+            self.buffered = self.collected(execution)
+            self.buffered_next = 0
+        if self.buffered_next == len(self.buffered):
             return 0
-        restore(execution.frame, self.saved, <tuple> self.kept[self.kept_next])
-        self.kept_next += 1
+        restore(execution.frame, self.saved, <tuple> self.buffered[self.buffered_next])
+        self.buffered_next += 1
         return 1
 
     cdef int finish(self) except -1:
-        self.kept = None
+        self.buffered = None
         return self.source.finish()
 
     cdef list collected(self, Execution execution):
@@ -67,19 +66,18 @@ cdef class Collector(Operator):
 
 @cython.final
 cdef class SortRows(Collector):
-    """Rows in the order of `keys`: (expression, what to compare its values by, or None for themselves, is it
-    descending, do NULLs come first)."""
+    """Rows in the order of `keys`: (expression, sort key function or None, is_descending, nulls_first)."""
 
     cdef tuple expressions
     cdef tuple functions
-    cdef list directions             # (is it descending, do NULLs come first)
+    cdef list directions             # (is_descending, nulls_first)
 
     def __init__(self, Operator source not None, keys, saved):
-        given = list(keys)
+        items = list(keys)
         self.source, self.saved = source, tuple(saved)
-        self.expressions = tuple([item[0] for item in given])
-        self.functions = tuple([item[1] for item in given])
-        self.directions = [(item[2], item[3]) for item in given]
+        self.expressions = tuple([item[0] for item in items])
+        self.functions = tuple([item[1] for item in items])
+        self.directions = [(item[2], item[3]) for item in items]
 
     cdef list collected(self, Execution execution):
         cdef list rows = [], row, frame = execution.frame
@@ -113,8 +111,8 @@ cdef class SortRows(Collector):
 
 @cython.final
 cdef class WindowRows(Collector):
-    """Rows with values that are computed of all of them. `compute` gets the values of `expressions` for each row, and
-    gives the rows in the order in which they are to come: (number of the row, values for `positions`)."""
+    """Rows with window function values. `compute` gets the values of `expressions` for each row, and returns (row
+    number, values for `positions`) in output order."""
 
     cdef tuple expressions
     cdef tuple own                   # positions of what the rows have already
@@ -126,18 +124,18 @@ cdef class WindowRows(Collector):
         self.saved = (*self.own, *positions)
 
     cdef list collected(self, Execution execution):
-        cdef list rows = [], given = [], frame = execution.frame
+        cdef list rows = [], inputs = [], frame = execution.frame
         cdef RowExpression expression
         while pull(self.source, execution):
-            given.append(tuple([expression.value(frame) for expression in self.expressions]))
+            inputs.append(tuple([expression.value(frame) for expression in self.expressions]))
             rows.append(picked(frame, self.own))
-        return [rows[number] + values for number, values in self.compute(given)]
+        return [rows[number] + values for number, values in self.compute(inputs)]
 
 
 # -------------------------------------------------------------------- groups
 
 cdef class Accumulator:
-    """What an aggregate has of one group."""
+    """The state of one aggregate for one group."""
 
     cdef Py_ssize_t count
     cdef object total
@@ -153,7 +151,7 @@ cdef class Folding:
     cdef RowExpression argument      # the first, or None
     cdef RowExpression condition
     cdef object distinct
-    cdef object finish               # or what makes a state
+    cdef object finish               # for FOLD_CALL: creates the state
 
     def __init__(self, int kind, arguments, RowExpression condition, distinct, finish):
         self.kind, self.arguments, self.condition = kind, tuple(arguments), condition
@@ -161,16 +159,16 @@ cdef class Folding:
         self.distinct, self.finish = distinct, finish
 
     cdef Accumulator accumulator(self):
-        cdef Accumulator made = Accumulator.__new__(Accumulator)
+        cdef Accumulator state = Accumulator.__new__(Accumulator)
         if self.kind == FOLD_ADD:
-            made.total = 0
+            state.total = 0
         elif self.kind == FOLD_GATHER:
-            made.total = []
+            state.total = []
         elif self.kind == FOLD_CALL:
-            made.total = self.finish()
+            state.total = self.finish()
         if self.distinct is not None:
-            made.seen = set()
-        return made
+            state.seen = set()
+        return state
 
     cdef int add(self, list frame, Accumulator to) except -1:
         cdef object value, seen
@@ -215,28 +213,28 @@ cdef class Folding:
 
 @cython.final
 cdef class AggregateRows(Collector):
-    """A row for each group: `keys` are (expression, what to compare its values by, or None); `folds` (one of the
-    constants above, arguments, condition or None, None or what tells different values apart, make or finish or None).
-    Where there are no keys there is one group, also of no rows. `saved`: positions of the keys, then of the folds."""
+    """A row for each group. `keys`: (expression, key function or None). `folds`: (one of the constants above,
+    arguments, condition or None, key function for DISTINCT or None, make or finish or None). Without keys there is one
+    group, even of no rows. `saved`: positions of the keys, then of the folds."""
 
     cdef tuple keys
     cdef tuple functions             # of the keys; None: all are compared by themselves
     cdef tuple folds
 
     def __init__(self, Operator source not None, keys, folds, saved):
-        given = list(keys)
+        items = list(keys)
         self.source, self.saved = source, tuple(saved)
-        self.keys = tuple([expression for expression, _ in given])
-        self.functions = tuple([function for _, function in given])
+        self.keys = tuple([expression for expression, _ in items])
+        self.functions = tuple([function for _, function in items])
         if not any([function is not None for function in self.functions]):
             self.functions = None
         self.folds = tuple([Folding(*fold) for fold in folds])
 
     cdef list collected(self, Execution execution):
         cdef dict groups = {}
-        cdef list group, made = []
+        cdef list group, rows = []
         cdef tuple values
-        cdef object found
+        cdef object existing
         if PyTuple_GET_SIZE(self.keys) == 0:
             group = groups[()] = self.new_group(())
             while pull(self.source, execution):
@@ -244,13 +242,13 @@ cdef class AggregateRows(Collector):
         else:
             while pull(self.source, execution):
                 values = self.key_values(execution.frame)
-                found = groups.get(self.compared(values))
-                if found is None:
-                    found = groups[self.compared(values)] = self.new_group(values)
-                self.add(execution.frame, <list> found)
+                existing = groups.get(self.compared(values))
+                if existing is None:
+                    existing = groups[self.compared(values)] = self.new_group(values)
+                self.add(execution.frame, <list> existing)
         for group in groups.values():
-            made.append(<tuple> group[0] + self.results(group))
-        return made
+            rows.append(<tuple> group[0] + self.results(group))
+        return rows
 
     cdef int add(self, list frame, list group) except -1:
         cdef Py_ssize_t i
@@ -273,23 +271,23 @@ cdef class AggregateRows(Collector):
 
     cdef list new_group(self, tuple values):
         """The values of the keys as they are, then an accumulator for each fold."""
-        cdef list made = [values]
+        cdef list group = [values]
         cdef Folding fold
         for fold in self.folds:
-            made.append(fold.accumulator())
-        return made
+            group.append(fold.accumulator())
+        return group
 
     cdef tuple results(self, list group):
-        cdef list made = []
+        cdef list values = []
         cdef Py_ssize_t i
         for i in range(PyTuple_GET_SIZE(self.folds)):
-            made.append((<Folding> PyTuple_GET_ITEM(self.folds, i)).result(<Accumulator> group[i + 1]))
-        return tuple(made)
+            values.append((<Folding> PyTuple_GET_ITEM(self.folds, i)).result(<Accumulator> group[i + 1]))
+        return tuple(values)
 
 
 @cython.final
 cdef class DistinctRows(Operator):
-    """The first row of those that are equal in all `keys`: (expression, what to compare its values by, or None)."""
+    """The first of the rows that are equal in all `keys`: (expression, key function or None)."""
 
     cdef Operator source
     cdef list keys
@@ -324,7 +322,7 @@ cdef class DistinctRows(Operator):
 # -------------------------------------------------------------------- rows by a key
 
 cdef object hash_key(tuple expressions, tuple functions, list frame):
-    """What a dictionary finds rows with equal values by; None where one is NULL: such rows have no partner."""
+    """The dictionary key of a row; None if a value is NULL, since such rows match nothing."""
     cdef list values = values_of(expressions, frame)
     if values is None:
         return None
@@ -335,28 +333,29 @@ cdef object hash_key(tuple expressions, tuple functions, list frame):
 
 @cython.final
 cdef class KeyedRows(Operator):
-    """The rows of `source` whose `key` equals `wanted`, which is about the rows around: `source` is not, so it is read
-    once in a run, however often this is started. `functions`: as of HashJoin; `saved`: positions of the columns."""
+    """The rows of `source` whose `key` equals `probe`, which depends on the outer rows. `source` does not, so it is
+    read once per run, however often this is started. `functions`: as for HashJoin; `saved`: positions of the
+    columns."""
 
     cdef Operator source
     cdef tuple key
-    cdef tuple wanted
+    cdef tuple probe
     cdef tuple functions
     cdef tuple saved
-    cdef dict table                  # None: not made yet
-    cdef list found
-    cdef Py_ssize_t found_next
+    cdef dict table                  # None: not built yet
+    cdef list matches
+    cdef Py_ssize_t match_next
 
-    def __init__(self, Operator source not None, key, wanted, functions, saved):
-        self.source, self.key, self.wanted, self.saved = source, tuple(key), tuple(wanted), tuple(saved)
+    def __init__(self, Operator source not None, key, probe, functions, saved):
+        self.source, self.key, self.probe, self.saved = source, tuple(key), tuple(probe), tuple(saved)
         self.functions = tuple(functions)
         if not any([function is not None for function in self.functions]):
             self.functions = None
 
     cdef int start(self, Execution execution) except -1:
-        cdef object wanted = hash_key(self.wanted, self.functions, execution.frame), key
-        self.found, self.found_next = [], 0
-        if wanted is None:
+        cdef object probe = hash_key(self.probe, self.functions, execution.frame), key
+        self.matches, self.match_next = [], 0
+        if probe is None:
             return 0
         if self.table is None:
             self.table = {}
@@ -365,19 +364,19 @@ cdef class KeyedRows(Operator):
                 key = hash_key(self.key, self.functions, execution.frame)
                 if key is not None:
                     self.table.setdefault(key, []).append(picked(execution.frame, self.saved))
-        self.found = self.table.get(wanted, self.found)
+        self.matches = self.table.get(probe, self.matches)
         return 0
 
     cdef int next(self, Execution execution) except -1:
-        if self.found_next == len(self.found):
+        if self.match_next == len(self.matches):
             return 0
-        restore(execution.frame, self.saved, <tuple> self.found[self.found_next])
-        self.found_next += 1
+        restore(execution.frame, self.saved, <tuple> self.matches[self.match_next])
+        self.match_next += 1
         return 1
 
     cdef int finish(self) except -1:
         self.table = None
-        self.found = []
+        self.matches = []
         return self.source.finish()
 
 
@@ -385,9 +384,9 @@ cdef class KeyedRows(Operator):
 
 @cython.final
 cdef class HashJoin(Operator):
-    """The rows of `left` with those of `right` that have the same key and for which all tests are true. `functions`:
-    what to compare the values of a key by, None for themselves. `saved`: positions of the right columns. The modes are
-    those of NestedLoop."""
+    """Joins the rows of `left` with those of `right` that have the same key and pass all tests. `functions`: a key
+    function or None for each value of the key. `saved`: positions of the right columns. The modes are those of
+    NestedLoop."""
 
     cdef Operator left
     cdef Operator right
@@ -397,7 +396,7 @@ cdef class HashJoin(Operator):
     cdef int mode
     cdef tuple tests
     cdef tuple saved
-    cdef dict table                  # None: not made yet
+    cdef dict table                  # None: not built yet
     cdef list partners               # of the left row in the frame
     cdef Py_ssize_t partner_next
     cdef bint is_matched
@@ -416,7 +415,7 @@ cdef class HashJoin(Operator):
         return start(self.left, execution)
 
     cdef int build(self, Execution execution) except -1:
-        """The right side has places of its own in the frame, so the left row stays."""
+        """The right side has its own positions in the frame, so the left row is preserved."""
         cdef object key
         self.table = {}
         start(self.right, execution)
@@ -432,13 +431,13 @@ cdef class HashJoin(Operator):
             if self.partners is None:
                 if pull(self.left, execution) == 0:
                     return 0
-                if self.table is None:                      # not before there is a row to be joined
+                if self.table is None:                      # built only when there is a row to join
                     self.build(execution)
                 key = hash_key(self.left_key, self.functions, execution.frame)
                 self.partners = [] if key is None else self.table.get(key, [])
                 self.partner_next, self.is_matched = 0, False
             while self.partner_next < len(self.partners):
-                execution.count_row()                       # also without reading there may be too many
+                execution.count_row()                       # a join can run long without reading
                 restore(execution.frame, self.saved, <tuple> self.partners[self.partner_next])
                 self.partner_next += 1
                 if not passes(self.tests, execution.frame):
@@ -501,50 +500,50 @@ cdef class AppendRows(Operator):
 # -------------------------------------------------------------------- WITH
 
 cdef class CommonRows:
-    """The rows of a query of WITH, which are the same in the whole run: computed when somebody first reads them.
-    `outputs`: positions of its columns."""
+    """The rows of a WITH query. They are the same for the whole run, and are computed on first read. `outputs`:
+    positions of its columns."""
 
     cdef Operator source
     cdef tuple outputs
     cdef Operator step               # of WITH RECURSIVE, or None
     cdef tuple step_outputs
     cdef CommonRows latest           # what the step reads
-    cdef list functions              # of UNION: what to compare each column by, or None; None: of UNION ALL
+    cdef list functions              # UNION: a key function or None for each column; None: UNION ALL
     cdef list rows                   # None: not computed yet
 
     def __init__(self, Operator source, outputs):
         self.source, self.outputs = source, tuple(outputs)
 
     def repeat(self, Operator step not None, outputs, CommonRows latest not None, functions):
-        """Adds to the rows what `step` makes of the latest ones, until that is nothing new."""
+        """Makes it recursive: applies `step` to the latest rows until it gives no new ones."""
         self.step, self.step_outputs, self.latest, self.functions = step, tuple(outputs), latest, functions
 
     cdef list read(self, Execution execution):
-        cdef list latest, found
+        cdef list latest, rows
         cdef set seen = set()
         if self.rows is not None:
             return self.rows
-        latest = self.different(self.given(self.source, self.outputs, execution), seen)
-        found = list(latest)
+        latest = self.unseen(self.all_rows(self.source, self.outputs, execution), seen)
+        rows = list(latest)
         while self.step is not None and latest:
             self.latest.rows = latest
-            latest = self.different(self.given(self.step, self.step_outputs, execution), seen)
-            self.step.finish()                              # so that nothing of these rows is kept for the next round
-            found += latest
-        self.rows = found
-        return found
+            latest = self.unseen(self.all_rows(self.step, self.step_outputs, execution), seen)
+            self.step.finish()                              # drops what the step has cached of this round
+            rows += latest
+        self.rows = rows
+        return rows
 
-    cdef list given(self, Operator source, tuple outputs, Execution execution):
-        cdef list found = []
+    cdef list all_rows(self, Operator source, tuple outputs, Execution execution):
+        cdef list rows = []
         start(source, execution)
         while pull(source, execution):
             execution.count_row()
-            found.append(picked(execution.frame, outputs))
-        return found
+            rows.append(picked(execution.frame, outputs))
+        return rows
 
-    cdef list different(self, list rows, set seen):
-        """Those that have not been there before."""
-        cdef list found = []
+    cdef list unseen(self, list rows, set seen):
+        """The rows that have not been seen before."""
+        cdef list new_rows = []
         cdef tuple row, key
         if self.functions is None:
             return rows
@@ -553,8 +552,8 @@ cdef class CommonRows:
                          for value, function in zip(row, self.functions)])
             if key not in seen:
                 seen.add(key)
-                found.append(row)
-        return found
+                new_rows.append(row)
+        return new_rows
 
     cdef int end(self) except -1:
         self.rows = None
@@ -571,23 +570,23 @@ cdef class CommonScanRows(Operator):
 
     cdef CommonRows table
     cdef Py_ssize_t base
-    cdef list waiting
+    cdef list pending
     cdef Py_ssize_t row_next
 
     def __init__(self, CommonRows table not None, Py_ssize_t base):
         self.table, self.base = table, base
 
     cdef int start(self, Execution execution) except -1:
-        self.waiting, self.row_next = self.table.read(execution), 0
+        self.pending, self.row_next = self.table.read(execution), 0
         return 0
 
     cdef int next(self, Execution execution) except -1:
-        if self.row_next == len(self.waiting):
+        if self.row_next == len(self.pending):
             return 0
-        fill(execution.frame, self.base, <tuple> self.waiting[self.row_next])
+        fill(execution.frame, self.base, <tuple> self.pending[self.row_next])
         self.row_next += 1
         return 1
 
     cdef int finish(self) except -1:
-        self.waiting = None
+        self.pending = None
         return self.table.end() if self.table.source is not None else 0

@@ -1,4 +1,4 @@
-# A row as the bytes of its values, and what the store keeps of it: key, record, entries of indexes.
+# A row as the bytes of its values, and what the store keeps of it: key, record, index entries.
 from libc.stdint cimport int64_t, uint8_t, uint32_t
 from libc.stddef cimport size_t
 
@@ -11,7 +11,7 @@ cdef enum:
     FEW_VALUES = 32
     VALUES_STACK_BYTES = 1024
 
-# The values of a row, in the order of the table's columns. Some point into `bytes`, others to what they were read from.
+# The values of a row, in the order of the table's columns. Some point into `bytes`, others into their source.
 cdef struct RowValues:
     ValueBytes *items
     Buffer bytes
@@ -34,7 +34,7 @@ cdef class RowFormat:
     cdef uint32_t *key_positions     # [keys.count] in the row
     cdef int64_t *record_positions   # [records.count] in the row; -1: of a dropped column
     cdef RowValues missing           # of fields that a record was written without, in the order of the record
-    # The values of a stored row; of those in its key only `with_key`. A status.
+    # Reads the values of a stored row; those in its key only if `with_key`. Returns a status.
     cdef int read(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size, bint with_key,
                   RowValues *out) noexcept nogil
     # Append the whole key (not of a table with a hidden one) and the record. A status.
@@ -49,17 +49,17 @@ cdef class ColumnIndex:              # an index over columns that has one entry 
     cdef uint32_t *positions         # [codec.count] in the row
     cdef bint is_unique
     cdef bint nulls_distinct
-    # Appends the key of a row's entry. 1: no other row may have it; 0: the row key is behind the values; or a status.
+    # Appends the key of a row's entry. Returns 1 if it is unique, 0 if the row key follows the values, or a status.
     cdef int put_entry(self, const RowValues *values, const char *row_key, size_t row_key_size,
                        Buffer *out) noexcept nogil
-    # The same, put behind others into `bytes`, with its value; `entries` tells of each.
+    # The same, appended to `bytes` together with its value; `entries` gets a descriptor.
     cdef int append_entry(self, const RowValues *values, const char *row_key, size_t row_key_size, Buffer *bytes,
                           Buffer *entries) noexcept nogil
     cdef bint has_null(self, const RowValues *values) noexcept nogil
     cdef bint differs(self, const RowValues *one, const RowValues *other) noexcept nogil
     cdef bint has_any(self, const uint32_t *positions, uint32_t count) noexcept nogil
 
-# Deletes all that append_entry() has put there, in the order of their keys.
+# Deletes all entries that append_entry() has collected, in key order.
 cdef int delete_sorted(TransactionCore core, const Buffer *bytes, Buffer *entries) except -1
 
 cdef uint32_t *position_array(object positions, size_t expected, size_t row_size) except NULL

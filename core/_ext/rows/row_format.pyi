@@ -15,8 +15,8 @@ class RowFormat:
                 records: RecordCodec, record_positions: Sequence[int], missing: Iterable[Any]) -> Self: ...
     def add_entries(self, core: TransactionCore, index: ColumnIndex, start: bytes, stop: bytes, most: int
                     ) -> tuple[int, bytes | None] | None:
-        """Adds the entries of stored rows with start <= key < stop, of `most` at most: (how many rows there were, the
-        key to go on from, None at the end). None: a unique key is taken by another row, and part of the entries are
+        """Adds the entries of at most `most` stored rows with start <= key < stop. Returns (the number of rows, the key
+        to resume from or None at the end). None: a unique key is taken by another row, and only some entries are
         written."""
 
 class ColumnIndex:

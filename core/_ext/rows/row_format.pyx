@@ -4,9 +4,8 @@
                                         bytes of the values --> record     the other columns
     key and record    --read-------->  /                  \--> entries    t | index id | indexed values | row key
 
-A value has the same bytes in a record, in a key and in an entry, before the latter two put it in order. So whoever
-changes rows that are stored already, or builds an index over them, makes no Python object of a value that nobody asks
-for.
+Records, keys and entries are all built from the same bytes of a value; the latter two re-encode them to sort. So
+changing stored rows, or building an index over them, creates no Python object for a value that is not needed.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
@@ -29,11 +28,11 @@ from .writes cimport Written, add, is_taken
 
 cdef enum:
     STACK_BYTES = 512
-    ENTRIES_BYTES = 4194304          # of entries that are put in order at once
+    ENTRIES_BYTES = 4194304          # of entries that are sorted at once
 
 cdef struct Entry:                   # of an index, among others in a buffer
-    uint64_t order                   # the first 8 bytes behind the prefix of the index, as a number
-    const char *key                  # the value stands behind it
+    uint64_t order                   # the first 8 bytes after the index's prefix, as a number
+    const char *key                  # the value follows it
     uint32_t key_size
     uint32_t value_size              # 0: the row key is part of the key
 
@@ -59,17 +58,17 @@ cdef void row_values_free(RowValues *values) noexcept nogil:
 
 
 cdef uint32_t *position_array(object positions, size_t expected, size_t row_size) except NULL:
-    cdef list given = list(positions)
+    cdef list items = list(positions)
     cdef uint32_t *array
-    if len(given) != expected:
-        raise ValueError(f"{len(given)} positions for {expected} values")
-    for position in given:
+    if len(items) != expected:
+        raise ValueError(f"{len(items)} positions for {expected} values")
+    for position in items:
         if not 0 <= position < row_size:
             raise ValueError(f"a row of {row_size} has no position {position}")
-    array = <uint32_t *> malloc((len(given) + 1) * sizeof(uint32_t))
+    array = <uint32_t *> malloc((len(items) + 1) * sizeof(uint32_t))
     if array == NULL:
         raise MemoryError()
-    for i, position in enumerate(given):
+    for i, position in enumerate(items):
         array[i] = position
     return array
 
@@ -79,8 +78,8 @@ cdef class RowFormat:
 
     def __cinit__(self, uint32_t count, bytes prefix not None, KeyCodec keys not None, key_positions,
                   RecordCodec records not None, record_positions, missing):
-        cdef list places = list(record_positions)
-        cdef tuple given = tuple(missing)
+        cdef list positions = list(record_positions)
+        cdef tuple defaults = tuple(missing)
         cdef uint32_t i
         self.prefix = bytes((ROWS_PREFIX,)) + prefix
         self.start, self.start_size = PyBytes_AS_STRING(self.prefix), PyBytes_GET_SIZE(self.prefix)
@@ -94,16 +93,16 @@ cdef class RowFormat:
             self.key_positions = position_array(key_positions, keys.count, count)
             for i in range(keys.count):
                 self.kinds[self.key_positions[i]] = keys.column_array[i].kind
-        if len(places) != records.count or len(given) != records.count:
-            raise ValueError(f"{len(places)} positions for a record of {records.count}")
+        if len(positions) != records.count or len(defaults) != records.count:
+            raise ValueError(f"{len(positions)} positions for a record of {records.count}")
         for i in range(records.count):
-            if not -1 <= places[i] < <int64_t> count:
-                raise ValueError(f"a row of {count} has no position {places[i]}")
-            self.record_positions[i] = places[i]
-            if places[i] >= 0:
+            if not -1 <= positions[i] < <int64_t> count:
+                raise ValueError(f"a row of {count} has no position {positions[i]}")
+            self.record_positions[i] = positions[i]
+            if positions[i] >= 0:
                 self.kinds[self.record_positions[i]] = records.kind_array[i]
         row_values_init(&self.missing, records.count)
-        row_values(records.kind_array, given, records.count, self.missing.items, &self.missing.bytes)
+        row_values(records.kind_array, defaults, records.count, self.missing.items, &self.missing.bytes)
 
     def __dealloc__(self):
         free(self.kinds)
@@ -148,7 +147,7 @@ cdef class RowFormat:
             value = &out.items[self.key_positions[i]]
             value.data, value.size = NULL if state == FIELD_NULL else out.bytes.data, out.bytes.size - start
         buffer_free(&ends)
-        p = out.bytes.data                                  # where they are after the last has come
+        p = out.bytes.data                                  # the buffer may have moved while it grew
         for i in range(self.keys.count if state >= 0 else 0):
             value = &out.items[self.key_positions[i]]
             if value.data != NULL:
@@ -230,7 +229,7 @@ cdef int compare_entries(const void *one, const void *other) noexcept nogil:
 
 
 cdef void sort_entries(const Buffer *bytes, Buffer *entries) noexcept nogil:
-    """By their keys: then each has its place near that of the one before."""
+    """Sorts by key, so that each insertion is near the previous one."""
     cdef size_t count = entries.size // sizeof(Entry), i
     cdef const char *p = bytes.data
     cdef Entry *entry = <Entry *> entries.data
@@ -269,7 +268,7 @@ cdef bint put_sorted(TransactionCore core, const Buffer *bytes, Buffer *entries)
                 read_own(core, entry[i].key, entry[i].key_size, True, &owner)
                 if owner.size != entry[i].value_size or memcmp(owner.data, p, owner.size) != 0:
                     return False
-                continue                                    # whoever writes rows meanwhile has put it
+                continue                                    # a concurrent writer of the row has added it
             add(core, KIND_PUT, entry[i].key, entry[i].key_size, p, entry[i].value_size)
         return True
     finally:

@@ -11,8 +11,8 @@ from phantomdb.core._ext.values.key_tuple import KeyCodec
 class PointRead(Operator):
     """The row of a table whose key has the values of `key`, at `base` of the frame, if all `tests` are true.
 
-    As the inner side of a join it is often asked for the same few rows: those with a plain key are kept for the run, as
-    long as that is of use."""
+    As the inner side of a join it is often asked for the same few rows, so rows with a plain key are cached for the
+    run, as long as that pays off."""
 
     def __init__(self, reader: RowReader, key: Iterable[RowExpression], tests: Iterable[RowExpression],
                  base: int) -> None: ...
@@ -33,10 +33,10 @@ class RangeRead(Operator):
     """The rows of a table between two keys of its own or of an index, in key order or backwards, if all `tests` are
     true.
 
-    `index`: None, or what decodes the keys of the index. `equal`: what the first values of the keys are. `bounds`: None
-    when that is all; else (is `low` inclusive, is `high` inclusive) for the next value, which is not NULL; () for NULL.
-    `first_rows`: how many are gathered at first, where few will be taken; 0: as any scan does. `array_mark`: of an
-    index of a field whose order is relied on: FieldMismatch with `label` where a document has an array there."""
+    `index`: None, or the codec of the index's keys. `equal`: the leading values of the keys. `bounds`: None if that is
+    all; else (is `low` inclusive, is `high` inclusive) for the next value, which is not NULL; () for NULL.
+    `first_rows`: the size of the first fetch, if few rows will be needed; 0: the default. `array_mark`: for an index of
+    a field whose order is relied on; FieldMismatch with `label` if a document has an array there."""
 
     def __init__(self, reader: RowReader, prefix: bytes, codec: KeyCodec, index: KeyCodec | None,
                  equal: Iterable[RowExpression], low: RowExpression | None, high: RowExpression | None,
@@ -44,10 +44,9 @@ class RangeRead(Operator):
                  is_reverse: bool, first_rows: int = 0, array_mark: bytes | None = None, label: Any = None
                  ) -> None: ...
 
-def sample_rows(reader: RowReader, core: TransactionCore | None, start: bytes, stop: bytes, most: int, kept: int
+def sample_rows(reader: RowReader, core: TransactionCore | None, start: bytes, stop: bytes, most: int, sample_size: int
                 ) -> tuple[int, int, bytes, list[tuple[Any, ...]]]:
-    """Looks at the rows with start <= key < stop, `most` at most, as the transaction sees them, or with None as of now:
-    (how many they are, their bytes, the last key, `kept` of them by chance: a reservoir, the same for the same rows).
-    """
+    """Scans at most `most` rows with start <= key < stop, as the transaction sees them (None: as of now). Returns
+    (their number, their bytes, the last key, a deterministic reservoir sample of `sample_size` rows)."""
 
 def spaced_keys(reader: RowReader, start: bytes, stop: bytes, most: int) -> tuple[int, list[bytes], int]: ...

@@ -1,7 +1,7 @@
 """Operators that read tables: a row by its key, a row by a unique index, the rows of a range. See row_operators.pyx.
 
-What makes a key, and the tests a row must pass, are expressions over the frame, so the same operator serves a constant
-and the inner side of a join. Rows are decoded outside of the read guard, as row_reader.pyx says.
+Keys and tests are expressions over the frame, so the same operator serves a constant lookup and the inner side of a
+join. Rows are decoded outside of the read guard, as row_reader.pyx explains.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -27,7 +27,7 @@ from .row_reader cimport ROWS_PREFIX, RowReader, _RowKeys, _Rows, items_of
 cdef enum:
     STACK_BYTES = 256
     MILESTONE_ROWS = 1024
-    TRIED_STARTS = 64                # after so many a PointRead looks whether keeping rows is of use
+    TRIED_STARTS = 64                # after so many starts a PointRead checks whether its cache pays off
 
 
 cdef inline int checked(int status) except -1:
@@ -38,15 +38,15 @@ cdef inline int checked(int status) except -1:
 cdef class PointRead(Operator):
     """The row of a table whose key has the values of `key`, at `base` of the frame, if all `tests` are true.
 
-    As the inner side of a join it is often asked for the same few rows: those with a plain key are kept for the run, as
-    long as that is of use."""
+    As the inner side of a join it is often asked for the same few rows, so rows with a plain key are cached for the
+    run, as long as that pays off."""
 
     cdef RowReader reader
     cdef tuple key
     cdef tuple tests
     cdef Py_ssize_t base
     cdef bint is_done
-    cdef dict known                  # rows by their key; None: it was started once, or nothing comes again
+    cdef dict cache                  # rows by their key; None: started only once, or too few hits
     cdef Py_ssize_t starts
     cdef Py_ssize_t hits
 
@@ -57,15 +57,15 @@ cdef class PointRead(Operator):
         self.is_done = False
         self.starts += 1
         if self.starts == 2:
-            self.known, self.hits = {}, 0
+            self.cache, self.hits = {}, 0
         elif self.starts == TRIED_STARTS and self.hits * 4 < TRIED_STARTS:
-            self.known = None
+            self.cache = None
         return 0
 
     cdef int next(self, Execution execution) except -1:
         cdef list values
         cdef tuple row
-        cdef object found = None, value
+        cdef object cached = None, value
         cdef bint is_plain
         if self.is_done:
             return 0
@@ -74,24 +74,24 @@ cdef class PointRead(Operator):
         if values is None:
             return 0
         value = values[0]
-        is_plain = self.known is not None and len(values) == 1 and (type(value) is str or type(value) is int)
+        is_plain = self.cache is not None and len(values) == 1 and (type(value) is str or type(value) is int)
         if is_plain:
-            found = self.known.get(value)
-        if found is None:
+            cached = self.cache.get(value)
+        if cached is None:
             execution.count_row()
             row = self.reader.point(execution.core, execution.snapshot, values)
             if row is None:
                 return 0
             if is_plain:
-                self.known[value] = row
+                self.cache[value] = row
         else:
             self.hits += 1
-            row = <tuple> found
+            row = <tuple> cached
         fill(execution.frame, self.base, row)
         return passes(self.tests, execution.frame)
 
     cdef int finish(self) except -1:
-        self.known, self.starts = None, 0
+        self.cache, self.starts = None, 0
         return 0
 
 
@@ -162,21 +162,21 @@ cdef class KeyedRead(Operator):
     cdef RowExpression keys
     cdef tuple tests
     cdef Py_ssize_t base
-    cdef list waiting
+    cdef list pending
     cdef Py_ssize_t key_next
 
     def __init__(self, RowReader reader not None, RowExpression keys not None, tests, Py_ssize_t base):
         self.reader, self.keys, self.tests, self.base = reader, keys, tuple(tests), base
 
     cdef int start(self, Execution execution) except -1:
-        self.waiting, self.key_next = self.keys.value(execution.frame) or [], 0
+        self.pending, self.key_next = self.keys.value(execution.frame) or [], 0
         return 0
 
     cdef int next(self, Execution execution) except -1:
         cdef bytes key
         cdef tuple row
-        while self.key_next < len(self.waiting):
-            key = self.reader.prefix + <bytes?> self.waiting[self.key_next]
+        while self.key_next < len(self.pending):
+            key = self.reader.prefix + <bytes?> self.pending[self.key_next]
             self.key_next += 1
             execution.count_row()
             row = self.reader.point_at(execution.core, execution.snapshot, PyBytes_AS_STRING(key),
@@ -189,7 +189,7 @@ cdef class KeyedRead(Operator):
         return 0
 
     cdef int finish(self) except -1:
-        self.waiting = None
+        self.pending = None
         return 0
 
 
@@ -198,13 +198,13 @@ cdef class RangeRead(Operator):
     """The rows of a table between two keys of its own or of an index, in key order or backwards, if all `tests` are
     true.
 
-    `index`: None, or what decodes the keys of the index. `equal`: what the first values of the keys are. `bounds`: None
-    when that is all; else (is `low` inclusive, is `high` inclusive) for the next value, which is not NULL; () for NULL.
-    `first_rows`: how many are gathered at first, where few will be taken; 0: as any scan does. `array_mark`: of an
-    index of a field whose order is relied on: FieldMismatch with `label` where a document has an array there.
+    `index`: None, or the codec of the index's keys. `equal`: the leading values of the keys. `bounds`: None if that is
+    all; else (is `low` inclusive, is `high` inclusive) for the next value, which is not NULL; () for NULL.
+    `first_rows`: the size of the first fetch, if few rows will be needed; 0: the default. `array_mark`: for an index of
+    a field whose order is relied on; FieldMismatch with `label` if a document has an array there.
 
-    OFFSET leaves out rows that nobody looks at. Where every so many of them end is kept from run to run, so a later
-    page does not begin at the first row again, as long as nothing before it has changed.
+    OFFSET skips rows without decoding them. The key of every MILESTONE_ROWS-th row is kept from run to run, so a later
+    page need not begin at the first row again, as long as nothing before it has changed.
     """
 
     cdef RowReader reader
@@ -227,7 +227,7 @@ cdef class RangeRead(Operator):
     cdef uint32_t key_next
     cdef bytes begin
     cdef bytes stop
-    # of the runs before: the keys of rows number MILESTONE_ROWS, twice that, ... of a range, as they stood at a time
+    # from earlier runs: the key of every MILESTONE_ROWS-th row of a range, as of marked_ts
     cdef list milestones
     cdef bytes marked_begin
     cdef bytes marked_stop
@@ -263,11 +263,11 @@ cdef class RangeRead(Operator):
             begin = self.edge(equal)
             if PyBytes_GET_SIZE(begin) > MAX_KEY_BYTES:      # no row has it
                 return 0
-            stop = behind(begin)
+            stop = prefix_end(begin)
         else:
             begin, stop = self.between(equal, low, high)
             if begin >= stop:
-                stop = begin                                # read all the same: it counts as read
+                stop = begin                                # the empty range still counts as read
         self.begin, self.stop = begin, stop
         if self.array_mark is not None:
             self.require_no_arrays(execution)
@@ -275,8 +275,8 @@ cdef class RangeRead(Operator):
 
     cdef int require_no_arrays(self, Execution execution) except -1:
         cdef _Rows rows = _Rows.__new__(_Rows)
-        rows.begin(execution.engine, execution.core, execution.snapshot, self.array_mark, behind(self.array_mark), None,
-                   False)
+        rows.begin(execution.engine, execution.core, execution.snapshot, self.array_mark, prefix_end(self.array_mark),
+                   None, False)
         try:
             if rows.next() != NULL:
                 raise FieldMismatch(self.label)
@@ -295,12 +295,12 @@ cdef class RangeRead(Operator):
         return 0
 
     cdef int next(self, Execution execution) except -1:
-        cdef PyObject **place = items_of(execution.frame) + self.base
+        cdef PyObject **slots = items_of(execution.frame) + self.base
         while self.rows is not None:
             if self.index is None:
-                if self.straight(execution, place):
+                if self.read_direct(execution, slots):
                     return 1
-            elif self.through(execution, place):
+            elif self.read_indexed(execution, slots):
                 if passes(self.tests, execution.frame):
                     return 1
                 continue
@@ -327,12 +327,12 @@ cdef class RangeRead(Operator):
         return skipped
 
     cdef uint64_t go_to_milestone(self, Execution execution, uint64_t count) except? 0:
-        """Begins again behind the last known place that is to be left out, if nothing has changed before it: how many
-        rows that leaves out."""
-        cdef uint64_t known = min(count // MILESTONE_ROWS, <uint64_t> len(self.milestones))
+        """Restarts after the last milestone within `count` rows, if nothing before it has changed. Returns the number
+        of rows skipped."""
+        cdef uint64_t usable = min(count // MILESTONE_ROWS, <uint64_t> len(self.milestones))
         cdef bytes begin = self.begin, stop = self.stop, key
-        if known and begin == self.marked_begin and stop == self.marked_stop:
-            key = self.milestones[known - 1]
+        if usable and begin == self.marked_begin and stop == self.marked_stop:
+            key = self.milestones[usable - 1]
             if self.is_reverse:
                 stop = key
             else:
@@ -344,7 +344,7 @@ cdef class RangeRead(Operator):
                     TransactionKeySpace(execution.core, ROWS_PREFIX).cover(stop if self.is_reverse else self.begin,
                                                                            self.stop if self.is_reverse else begin)
                 self.open(execution, begin, stop)
-                return known * MILESTONE_ROWS
+                return usable * MILESTONE_ROWS
         self.milestones, self.marked_begin, self.marked_stop = [], self.begin, self.stop
         self.marked_ts = execution.snapshot
         return 0
@@ -356,26 +356,26 @@ cdef class RangeRead(Operator):
         cdef bytes begin, stop
         if not self.bounds:
             begin = self.edge([*equal, None])
-            return begin, behind(begin)
+            return begin, prefix_end(begin)
         low_inclusive, high_inclusive = self.bounds
         if column.mask:                                      # descending
             low, high, low_inclusive, high_inclusive = high, low, high_inclusive, low_inclusive
         if low is not None:
             begin = self.edge([*equal, low])
             if not low_inclusive:
-                begin = behind(begin)
+                begin = prefix_end(begin)
         else:                                                # not the marks of arrays (core/tables/layout.py)
-            begin = behind(self.edge([*equal, None])) if nulls_first else self.edge(equal) + b"\x01"
+            begin = prefix_end(self.edge([*equal, None])) if nulls_first else self.edge(equal) + b"\x01"
         if high is not None:
             stop = self.edge([*equal, high])
             if high_inclusive:
-                stop = behind(stop)
+                stop = prefix_end(stop)
         else:
             stop = self.edge(equal) + b"\xff" if nulls_first else self.edge([*equal, None])
         return begin, stop
 
     cdef bytes edge(self, list values):
-        """What keys begin with whose first values are these."""
+        """The prefix of the keys whose first values are these."""
         cdef char storage[STACK_BYTES]
         cdef Buffer key
         if not values:
@@ -388,8 +388,8 @@ cdef class RangeRead(Operator):
         finally:
             buffer_free(&key)
 
-    cdef bint straight(self, Execution execution, PyObject **place) except -1:
-        """The next row of the table that passes, or of an index that has all that is wanted; False: there is none."""
+    cdef bint read_direct(self, Execution execution, PyObject **slots) except -1:
+        """Reads the next passing row from the table, or from a covering index; False: there is none."""
         cdef size_t skipped = PyBytes_GET_SIZE(self.prefix), key_size
         cdef Scan scan = self.rows.scan
         cdef RowReader reader = self.reader
@@ -402,14 +402,14 @@ cdef class RangeRead(Operator):
                 checked(fail(CORRUPTION, "a key is shorter than its prefix", NULL, <uint64_t> NO_OFFSET))
             key, key_size = scan.buffer + row.key_offset + skipped, row.key_size - skipped
             record = scan.buffer + row.value_offset
-            reader.decode_values(key, key_size, record, row.value_size, place)
+            reader.decode_values(key, key_size, record, row.value_size, slots)
             if passes(self.tests, execution.frame):
                 if reader.has_bytes:
-                    reader.add_bytes(key, key_size, record, row.value_size, place)
+                    reader.add_bytes(key, key_size, record, row.value_size, slots)
                 return True
         return False
 
-    cdef bint through(self, Execution execution, PyObject **place) except -1:
+    cdef bint read_indexed(self, Execution execution, PyObject **slots) except -1:
         """The row to which the next entry of the index leads; False: there is none."""
         cdef _RowKeys keys = self.keys
         cdef uint32_t at = self.key_next
@@ -421,7 +421,7 @@ cdef class RangeRead(Operator):
         self.key_next = at + 1
         execution.count_row()
         self.reader.point_to(execution.core, execution.snapshot, keys.bytes.data + keys.ends[at],
-                             keys.ends[at + 1] - keys.ends[at], place)
+                             keys.ends[at + 1] - keys.ends[at], slots)
         return True
 
     cdef int finish(self) except -1:
@@ -432,36 +432,35 @@ cdef class RangeRead(Operator):
         return 0
 
 
-cdef bytes behind(bytes prefix):
-    """The first key behind all that begin with `prefix`, which begins with an id."""
+cdef bytes prefix_end(bytes prefix):
+    """The first key after all that begin with `prefix`, which begins with an id."""
     cdef Py_ssize_t size = PyBytes_GET_SIZE(prefix)
     cdef const unsigned char *data = <const unsigned char *> PyBytes_AS_STRING(prefix)
     cdef bytes key
     while data[size - 1] == 0xFF:
         size -= 1
-    key = PyBytes_FromStringAndSize(NULL, size)              # made here: of one with a byte there would be another
+    key = PyBytes_FromStringAndSize(NULL, size)              # not a copy: Python shares one-byte objects
     memcpy(PyBytes_AS_STRING(key), data, size)
     (<unsigned char *> PyBytes_AS_STRING(key))[size - 1] += 1
     return key
 
 
 cdef inline uint64_t mixed(uint64_t number) noexcept nogil:
-    """Another number, as if by chance."""
+    """A pseudo-random function of the number."""
     number = (number ^ (number >> 30)) * <uint64_t> 0xBF58476D1CE4E5B9
     number = (number ^ (number >> 27)) * <uint64_t> 0x94D049BB133111EB
     return number ^ (number >> 31)
 
 
 def sample_rows(RowReader reader not None, TransactionCore core, bytes start not None, bytes stop not None,
-                uint64_t most, uint64_t kept):
-    """Looks at the rows with start <= key < stop, `most` at most, as the transaction sees them, or with None as of now:
-    (how many they are, their bytes, the last key, `kept` of them by chance: a reservoir, the same for the same rows).
-    """
+                uint64_t most, uint64_t sample_size):
+    """Scans at most `most` rows with start <= key < stop, as the transaction sees them (None: as of now). Returns
+    (their number, their bytes, the last key, a deterministic reservoir sample of `sample_size` rows)."""
     cdef _Rows rows = _Rows.__new__(_Rows)
-    cdef uint64_t count = 0, size = 0, place, snapshot = 0
+    cdef uint64_t count = 0, size = 0, slot, snapshot = 0
     cdef size_t skipped = PyBytes_GET_SIZE(reader.prefix) - PREFIX_BYTES
     cdef bytes last = start
-    cdef list found = []
+    cdef list sample = []
     cdef Scan scan
     cdef Row *row
     if core is not None:
@@ -470,42 +469,42 @@ def sample_rows(RowReader reader not None, TransactionCore core, bytes start not
     rows.begin(reader.engine, core, snapshot, start, stop, most, False)
     scan = rows.scan
     while (row := rows.next()) != NULL:
-        place = count if count < kept else mixed(count) % (count + 1)
+        slot = count if count < sample_size else mixed(count) % (count + 1)
         count += 1
         size += row.key_size + row.value_size
-        if place < kept:
+        if slot < sample_size:
             if row.key_size < skipped:
                 checked(fail(CORRUPTION, "a key is shorter than its prefix", NULL, <uint64_t> NO_OFFSET))
             values = reader.decode(scan.buffer + row.key_offset + skipped, row.key_size - skipped,
                                    scan.buffer + row.value_offset, row.value_size)
-            if count <= kept:
-                found.append(values)
+            if count <= sample_size:
+                sample.append(values)
             else:
-                found[place] = values
+                sample[slot] = values
         if count == most:
             last = PyBytes_FromStringAndSize(scan.buffer + row.key_offset, row.key_size)
     rows.end()
     scan.close()
-    return count, size, last, found
+    return count, size, last, sample
 
 
 def spaced_keys(RowReader reader not None, bytes start not None, bytes stop not None, Py_ssize_t most):
-    """Looks at the rows with start <= key < stop as of now: (how many they are, keys in the same distance from the
-    first row on, half of `most` to `most` where there are as many rows, that distance in rows)."""
+    """Scans the rows with start <= key < stop as of now. Returns (their number; evenly spaced keys from the first row
+    on, between half of `most` and `most` if there are enough rows; their distance in rows)."""
     cdef _Rows rows = _Rows.__new__(_Rows)
     cdef uint64_t count = 0, distance = 1
-    cdef list found = []
+    cdef list keys = []
     cdef Scan scan
     cdef Row *row
     rows.begin(reader.engine, None, 0, start, stop, None, False)
     scan = rows.scan
     while (row := rows.next()) != NULL:
         if count % distance == 0:
-            if len(found) == most:
-                found, distance = found[::2], distance * 2
+            if len(keys) == most:
+                keys, distance = keys[::2], distance * 2
             if count % distance == 0:
-                found.append(PyBytes_FromStringAndSize(scan.buffer + row.key_offset, row.key_size))
+                keys.append(PyBytes_FromStringAndSize(scan.buffer + row.key_offset, row.key_size))
         count += 1
     rows.end()
     scan.close()
-    return count, found, distance
+    return count, keys, distance

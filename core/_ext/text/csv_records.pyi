@@ -2,8 +2,8 @@
 from typing_extensions import Buffer
 
 def records_end(data: Buffer, delimiter: int, quote: int, only_first: bool = False) -> tuple[int, int, bool]:
-    """(where the last whole record of `data` ends, or the first; where a quote stands that is still open, or -1;
-    whether it is certain that nobody closed it)."""
+    """(the end of the last whole record of `data`, or of the first; the offset of a quote that is still open, or -1;
+    whether that quote is certainly never closed)."""
 
 
 class PlainCells:

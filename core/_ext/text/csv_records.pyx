@@ -1,4 +1,4 @@
-"""Where the records of a CSV file end. Only who knows that can read a file in blocks.
+"""Finds where the records of a CSV file end, so that the file can be read in blocks.
 
     1,"two\r\n    a break in quotes ends nothing                2,12" pipe\n    a quote inside a cell is a character
     lines"\n      here the record ends                         3,"4" x\n       and so is what follows a closed one
@@ -9,28 +9,28 @@ cdef enum State:
     AT_START                         # of a cell
     IN_CELL
     IN_QUOTES
-    BEHIND_QUOTE                     # which ends the quotes, or is the first of two that mean one
+    AFTER_QUOTE                      # which ends the quotes, or is the first of two that mean one
 
 
 def records_end(const unsigned char[::1] data not None, unsigned char delimiter, unsigned char quote,
                 bint only_first=False):
-    """(where the last whole record of `data` ends, or the first; where a quote stands that is still open, or -1;
-    whether it is certain that nobody closed it). `data` begins with a record. Certain is: the cell has several lines,
-    and text follows the quote that would close it."""
+    """(the end of the last whole record of `data`, or of the first; the offset of a quote that is still open, or -1;
+    whether that quote is certainly never closed). `data` begins with a record. It is certain if the cell has several
+    lines and text follows the quote that would close it."""
     cdef const unsigned char *text = &data[0] if data.shape[0] else NULL
     cdef Py_ssize_t size = data.shape[0], at = 0, end = 0, opened = -1
-    cdef const void *found
+    cdef const void *next_quote
     cdef unsigned char character
     cdef State state = AT_START
     cdef bint is_certain = False
     with nogil:
         while at < size:
             if state == IN_QUOTES:
-                found = memchr(text + at, quote, size - at)
-                if found == NULL:
+                next_quote = memchr(text + at, quote, size - at)
+                if next_quote == NULL:
                     break
-                at = <const unsigned char *> found - text + 1
-                state = BEHIND_QUOTE
+                at = <const unsigned char *> next_quote - text + 1
+                state = AFTER_QUOTE
                 continue
             character = text[at]
             if character == quote and state != IN_CELL:
@@ -45,7 +45,7 @@ def records_end(const unsigned char[::1] data not None, unsigned char delimiter,
                 if only_first:
                     break
             elif character != 13:
-                if state == BEHIND_QUOTE and memchr(text + opened, 10, at - opened) != NULL:
+                if state == AFTER_QUOTE and memchr(text + opened, 10, at - opened) != NULL:
                     state, is_certain = IN_QUOTES, True
                     break
                 state = IN_CELL
@@ -54,22 +54,22 @@ def records_end(const unsigned char[::1] data not None, unsigned char delimiter,
 
 
 cdef class PlainCells:
-    """CSV as other programs write it, byte by byte as RFC 4180 has it: the same cells, in the same lines.
+    """Rewrites other programs' CSV to RFC 4180 as a stream, keeping cells and line numbers.
 
         "say \\"hi\\""     a backslash before quotes: they are doubled, and \\\\ is one backslash
-        1, "a, b" ,2     blanks around cells: they go
+        1, "a, b" ,2     blanks around cells: they are dropped
     """
     cdef unsigned char delimiter, quote
     cdef bint has_escapes, is_padded, is_escaped
     cdef State state
-    cdef Py_ssize_t blanks               # that wait: they belong to a cell only if it goes on
+    cdef Py_ssize_t blanks               # held back: they belong to a cell only if it goes on
 
     def __init__(self, unsigned char delimiter, unsigned char quote, bint has_escapes, bint is_padded):
         self.delimiter, self.quote, self.has_escapes, self.is_padded = delimiter, quote, has_escapes, is_padded
         self.state, self.is_escaped, self.blanks = AT_START, False, 0
 
     def read(self, const unsigned char[::1] data not None):
-        """What the next bytes of the file are."""
+        """Rewrites the next bytes of the file."""
         cdef Py_ssize_t size = data.shape[0], at, end = 0
         cdef bytearray target = bytearray(2 * size + self.blanks + 1)
         cdef unsigned char[::1] text = target
@@ -89,7 +89,7 @@ cdef class PlainCells:
                     self.is_escaped = True
                     continue
                 if character == quote:
-                    self.state = BEHIND_QUOTE
+                    self.state = AFTER_QUOTE
             elif character == self.delimiter or character in (10, 13):
                 self.state, self.blanks = AT_START, 0
             elif self.is_padded and character == c' ':

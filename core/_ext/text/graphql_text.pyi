@@ -1,10 +1,9 @@
-"""Texts of GraphQL in pieces, by the lexical rules of its specification."""
+"""Splits GraphQL text into tokens, by the lexical rules of its specification."""
 from collections.abc import Callable
 
 def lift(text: str, read: Callable[[str], str]) -> tuple[str, list[str | list[str]], int] | None:
-    """(shape, constants, how many tokens and comments there are): strings with their value, numbers as they are
-    written. `read`: gives the value of a string with escapes, or of a block string. None: the text is none of GraphQL.
-    Errors of `read`."""
+    """(shape, constants, the number of tokens and comments). Strings are decoded; numbers stay as written. `read`
+    decodes a string with escapes, or a block string. None: the text is not GraphQL. Errors of `read`."""
 
 def starts(text: str) -> list[int]:
-    """Where in a text that has a shape each of its pieces begins; in characters."""
+    """The offset, in characters, of each piece of a text that has a shape."""

@@ -1,12 +1,12 @@
-"""Texts of GraphQL in pieces, by the lexical rules of its specification (2.1): names, punctuators, constants.
+"""Splits GraphQL text into pieces by the lexical rules of its specification (2.1): names, punctuators, constants.
 
     { item(where: {n: {in: [1, 2]}}, limit: 5) { name } }        # five
 
     shape      { item ( where : { n : { in : [0] } } limit : 0 ) { name } }        with a line for each piece
     constants  [["1", "2"], "5"]
 
-A constant is a number, a string or a list of nothing but one of these. Documents with one shape differ in their
-constants only. A shape is a document, too: the line of a place in it tells which piece it is in each text of the shape.
+A constant is a number, a string, or a list of only numbers or only strings. Documents with the same shape differ only
+in their constants. A shape is a document, too: a line number in it identifies the piece in every text of that shape.
 """
 from cpython.unicode cimport PyUnicode_DecodeUTF8
 from libc.string cimport memchr
@@ -19,7 +19,7 @@ cdef extern from "Python.h":
 
 cdef enum Kind:
     END = 0
-    WRONG = 1                            # no token: for the parser to complain about
+    WRONG = 1                            # not a token: the parser will report it
     OTHER = 2                            # a name or a punctuator
     INT = 3
     FLOAT = 4
@@ -100,7 +100,7 @@ cdef int _string(const unsigned char *s, Py_ssize_t size, Token *token) noexcept
 
 
 cdef int _next(const unsigned char *s, Py_ssize_t size, Py_ssize_t at, Token *token, Py_ssize_t *count) noexcept nogil:
-    """The token at or behind `at`; END: there is none. `count` grows by it, and by each comment before it."""
+    """The token at or after `at`, or END. `count` is increased for it and for each comment before it."""
     cdef unsigned char c = 0
     while at < size:
         c = s[at]
@@ -134,7 +134,7 @@ cdef int _next(const unsigned char *s, Py_ssize_t size, Py_ssize_t at, Token *to
 
 
 cdef object _value(const unsigned char *s, Token *token, int kind, object read):
-    """What a string says; a number as it is written."""
+    """The value of a string; a number as it is written."""
     if kind != STRING:
         return PyUnicode_DecodeUTF8(<const char *> s + token.start, token.stop - token.start, NULL)
     if token.is_plain:
@@ -144,40 +144,41 @@ cdef object _value(const unsigned char *s, Token *token, int kind, object read):
 
 cdef int _list(const unsigned char *s, Py_ssize_t size, Token *token, Py_ssize_t *count, list values,
                object read) except -1:
-    """The kind of the constants in the list that begins with `token`, which then ends with it; OTHER: it is none."""
+    """Reads a list of constants that begins with `token`, extends `token` over it, and returns their kind; OTHER if it
+    is not such a list."""
     cdef Token item
     cdef Py_ssize_t at = token.stop, counted = count[0]
-    cdef int kind, found = OTHER
+    cdef int kind, list_kind = OTHER
     while True:
         kind = _next(s, size, at, &item, &counted)
         if kind < INT:
             break
-        if found != OTHER and (kind == STRING) != (found == STRING):
+        if list_kind != OTHER and (kind == STRING) != (list_kind == STRING):
             return OTHER
-        found = kind if kind > found else found
+        list_kind = kind if kind > list_kind else list_kind
         values.append(_value(s, &item, kind, read))
         at = item.stop
-    if kind != OTHER or s[item.start] != c']' or found == OTHER:
+    if kind != OTHER or s[item.start] != c']' or list_kind == OTHER:
         return OTHER
     token.stop, count[0] = item.stop, counted
-    return found
+    return list_kind
 
 
 cdef int _piece(const unsigned char *s, Py_ssize_t size, Py_ssize_t at, Token *token, Py_ssize_t *count, list constants,
                 bint *is_list, object read) except -1:
     """The next token or list of constants. A constant is added to `constants`."""
-    cdef int kind = _next(s, size, at, token, count), found
+    cdef int kind = _next(s, size, at, token, count), list_kind
     cdef list values
     is_list[0] = False
     if kind >= INT:
         constants.append(_value(s, token, kind, read))
     elif kind == OTHER and s[token.start] == c'[':
         values = []
-        found = _list(s, size, token, count, values, read)
-        if found != OTHER:
+        list_kind = _list(s, size, token, count, values, read)
+        if list_kind != OTHER:
             constants.append(values)
             is_list[0] = True
-            return found
+            return list_kind
     return kind
 
 

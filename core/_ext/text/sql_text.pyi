@@ -1,4 +1,4 @@
-"""Texts of SQL in pieces, by PostgreSQL's lexical rules."""
+"""Splits SQL text into tokens, by PostgreSQL's lexical rules."""
 from decimal import Decimal
 
 WORD: int
@@ -12,17 +12,18 @@ MARK: int
 ROWS: str
 
 def tokens(text: str) -> list[tuple[int, int, int]]:
-    """(kind, start, stop) of each token, in bytes of UTF-8. One that has no end goes to the end of the text."""
+    """(kind, start, stop) of each token, in bytes of UTF-8. An unterminated one runs to the end of the text."""
 
 def statements(text: str) -> list[tuple[int, int]]:
-    """(start, stop) of each statement, without the semicolon and what stands around it, in bytes of UTF-8."""
+    """(start, stop) of each statement, without the semicolon and the blanks and comments around it, in bytes of
+    UTF-8."""
 
 def constants(text: str) -> list[tuple[int, int]]:
     """(start, stop) of each constant that lift() would take out, if there are no rows, in bytes of UTF-8."""
 
 def lists(text: str, least: int) -> list[tuple[int, int, list[int | Decimal | str | bool | None]]]:
-    """(start, stop, items) of each list behind IN that has as many constants, or more, and nothing else: without its
-    parentheses, in bytes of UTF-8."""
+    """(start, stop, items) of each list after IN that consists of at least `least` constants: without its parentheses,
+    in bytes of UTF-8."""
 
 def lift(text: str) -> tuple[str, list[int | Decimal | str], list[tuple[int | Decimal | str | bool | None, ...]] | None
                              ] | None:

@@ -1,4 +1,4 @@
-"""Texts of SQL in pieces, by PostgreSQL's lexical rules (its manual, 4.1): words, constants, operators.
+"""Splits SQL text into tokens by PostgreSQL's lexical rules (its manual, 4.1): words, constants, operators.
 
     tokens("SELECT 'a' || ?")      [(WORD, 0, 6), (TEXT, 7, 10), (OPERATOR, 11, 13), (OPERATOR, 14, 15)]
 
@@ -23,7 +23,7 @@ cdef extern from "Python.h":
 # Kinds of tokens. ESCAPED: a text constant whose value is not just what stands between two quotes.
 WORD, NAME, TEXT, ESCAPED, NUMBER, PARAMETER, OPERATOR, MARK = range(1, 9)
 
-# Ends the shape of an INSERT of several rows that has nothing behind them.
+# Ends the shape of an INSERT of several rows with nothing after them.
 ROWS = "\2rows"
 
 cdef enum Kind:
@@ -79,7 +79,7 @@ cdef inline bint _is(unsigned char c, int classes) noexcept nogil:
 
 cdef Py_ssize_t _after_quote(const unsigned char *s, Py_ssize_t size, Py_ssize_t at, unsigned char quote, bint escapes
                              ) noexcept nogil:
-    """Behind the quote that ends what begins at `at`, after its first quote; -1: none does."""
+    """The offset after the closing quote, searching from `at`, just after the opening one; -1: there is none."""
     while at < size:
         if s[at] == quote:
             if at + 1 >= size or s[at + 1] != quote:
@@ -93,7 +93,7 @@ cdef Py_ssize_t _after_quote(const unsigned char *s, Py_ssize_t size, Py_ssize_t
 
 
 cdef Py_ssize_t _after_dollars(const unsigned char *s, Py_ssize_t size, Py_ssize_t at) noexcept nogil:
-    """Behind $tag$...$tag$ that begins at `at`; 0: no such thing begins there; -1: it has no end."""
+    """The offset after the $tag$...$tag$ that begins at `at`; 0: none begins there; -1: it is unterminated."""
     cdef Py_ssize_t tag = at + 1, length, i
     if tag < size and _is(s[tag], CLASS_LETTER):
         while tag < size and _is(s[tag], CLASS_LETTER | CLASS_DIGIT):
@@ -114,7 +114,7 @@ cdef Py_ssize_t _after_dollars(const unsigned char *s, Py_ssize_t size, Py_ssize
 
 
 cdef Py_ssize_t _after_comment(const unsigned char *s, Py_ssize_t size, Py_ssize_t at) noexcept nogil:
-    """Behind the comment that begins at `at`; `at`: none does; -1: it has no end. They nest."""
+    """The offset after the comment that begins at `at`; `at`: none does; -1: it is unterminated. Comments nest."""
     cdef int depth = 0
     if at + 1 >= size:
         return at
@@ -164,7 +164,7 @@ cdef Py_ssize_t _after_number(const unsigned char *s, Py_ssize_t size, Py_ssize_
 
 
 cdef Py_ssize_t _after_operator(const unsigned char *s, Py_ssize_t size, Py_ssize_t at) noexcept nogil:
-    """As many characters as PostgreSQL takes: no comment, and + or - at the end only behind a special one."""
+    """As in PostgreSQL, an operator stops at a comment, and ends in + or - only if it has a special character."""
     cdef Py_ssize_t start = at
     cdef bint is_special = False
     while at < size and _is(s[at], CLASS_OPERATOR):
@@ -179,7 +179,7 @@ cdef Py_ssize_t _after_operator(const unsigned char *s, Py_ssize_t size, Py_ssiz
 
 
 cdef int _next(const unsigned char *s, Py_ssize_t size, Py_ssize_t at, Token *token) noexcept nogil:
-    """The token at or behind `at`; END: there is none. One without an end goes to the end of the text."""
+    """The token at or after `at`, or END. An unterminated one runs to the end of the text."""
     cdef Py_ssize_t stop, quote
     cdef unsigned char c
     while at < size:
@@ -187,7 +187,7 @@ cdef int _next(const unsigned char *s, Py_ssize_t size, Py_ssize_t at, Token *to
             at += 1
             continue
         stop = _after_comment(s, size, at)
-        if stop < 0:                                         # for the parser to complain about
+        if stop < 0:                                         # the parser will report it
             token.kind, token.start, token.stop = KIND_ESCAPED, at, size
             return KIND_ESCAPED
         if stop == at:
@@ -266,7 +266,7 @@ def statements(str text not None):
 # -------------------------------------------------------------------- constants
 
 cdef object _text_value(const unsigned char *s, Token *token):
-    """What a plain text constant says; None: it has no end."""
+    """The value of a plain text constant; None if it is unterminated."""
     cdef Py_ssize_t size = token.stop - token.start - 2
     cdef const char *inner = <const char *> s + token.start + 1
     if size < 0 or s[token.stop - 1] != c"'":
@@ -299,7 +299,7 @@ cdef object _number_value(const unsigned char *s, Token *token, bint is_negative
 
 
 cdef bint _is_word(const unsigned char *s, Token *token, const char *word, Py_ssize_t size) noexcept nogil:
-    """Whether a token is `word`, which is in small letters."""
+    """Whether a token is `word`, which is in lower case."""
     cdef Py_ssize_t i
     if token.kind != KIND_WORD or token.stop - token.start != size:
         return False
@@ -313,7 +313,7 @@ cdef object _NOTHING = object()
 
 
 cdef object _constant(const unsigned char *s, Py_ssize_t size, Token *token, bint may_be_signed, unsigned char *kind):
-    """The value of the constant that begins with `token`, which then is its last one; _NOTHING: it is none."""
+    """The value of the constant that begins with `token`, which is extended over it; _NOTHING if there is none."""
     cdef Token number
     cdef object value
     if token.kind == KIND_TEXT:
@@ -333,8 +333,8 @@ cdef object _constant(const unsigned char *s, Py_ssize_t size, Token *token, bin
 
 
 cdef list _row(const unsigned char *s, Py_ssize_t size, Token *token):
-    """The constants in the parentheses that begin with `token`, which then is the last one of them; None: something
-    else stands there."""
+    """The constants in the parentheses that `token` opens; `token` becomes the closing one. None if they hold anything
+    else."""
     cdef unsigned char kind = 0
     cdef list row = []
     if token.kind != KIND_MARK or s[token.start] != c'(':
@@ -361,13 +361,13 @@ cdef list _row(const unsigned char *s, Py_ssize_t size, Token *token):
 
 
 cdef list _rows(const unsigned char *s, Py_ssize_t size, Py_ssize_t *at, Py_ssize_t *first):
-    """The rows behind VALUES, if there are several and they hold nothing but constants; `at` is then behind them, and
-    `first` behind the first one. None: something else stands there."""
+    """The rows after VALUES, if there are several and they hold only constants; else None. `at` is moved past them, and
+    `first` past the first one."""
     cdef Token token
-    cdef Py_ssize_t place = at[0], width = -1
+    cdef Py_ssize_t offset = at[0], width = -1
     cdef list rows = [], row
     while True:
-        _next(s, size, place, &token)
+        _next(s, size, offset, &token)
         row = _row(s, size, &token)
         if row is None:
             return None
@@ -379,11 +379,11 @@ cdef list _rows(const unsigned char *s, Py_ssize_t size, Py_ssize_t *at, Py_ssiz
         at[0] = token.stop
         if _next(s, size, token.stop, &token) != KIND_MARK or s[token.start] != c',':
             return rows if PyList_GET_SIZE(rows) > 1 else None
-        place = token.stop
+        offset = token.stop
 
 
 cdef inline bint _may_be_signed(const unsigned char *s, Token *before) noexcept nogil:
-    """Whether - behind that token is the sign of a number."""
+    """Whether a - after that token is the sign of a number."""
     return before.kind == KIND_OPERATOR or (before.kind == KIND_MARK and s[before.start] in (c'(', c','))
 
 

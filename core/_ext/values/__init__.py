@@ -1,1 +1,1 @@
-"""Values as bytes: records and documents, keys that are in the order of their values."""
+"""Values as bytes: records, documents, and keys that sort like their values."""

@@ -1,4 +1,4 @@
-"""Documents: JSON and more as bytes, of which a field or a path is read without the rest."""
+"""Documents: JSON and more, encoded so that a field or path can be read without the rest."""
 from typing import Final
 
 from typing_extensions import Buffer
@@ -7,17 +7,17 @@ MISSING: Final[object]
 """What get() returns where the path leads nowhere; None is a value."""
 
 MAX_DEPTH: Final[int]
-"""Containers that may stand inside each other."""
+"""How deeply containers may be nested."""
 
 def encode(value: object, is_bson: bool = False) -> bytes:
     """A value as a document: None, bool, int, float, Decimal, str, bytes, date, time, datetime, Interval, UUID, list or
     tuple, dict with str keys, and the registered classes of PyMongo. TypeError: anything else; LimitExceeded: too deep.
-    With `is_bson` as PyMongo has it: moments in milliseconds, those without a zone in UTC; an int over 64 bits is an
-    OverflowError, a name with the character of code 0 a ValueError."""
+    `is_bson` follows PyMongo: datetimes are cut to milliseconds and naive ones are UTC; an int over 64 bits is an
+    OverflowError, and a name with a NUL character a ValueError."""
 
 def decode(data: Buffer, is_bson: bool = False) -> object:
-    """The value. CorruptionError: it is no document. With `is_bson` as PyMongo has it: decimals as Decimal128, moments
-    without a zone."""
+    """The value. CorruptionError: the data is not a document. `is_bson` follows PyMongo: decimals are Decimal128, and
+    datetimes are naive."""
 
 def get(data: Buffer, path: tuple[str | int, ...]) -> object:
     """The value at a path of names and positions (negative: from the end), or MISSING."""

@@ -1,11 +1,11 @@
-"""Documents: JSON and more as bytes, of which a field or a path is read without the rest.
+"""Documents: JSON and more, encoded so that a field or path can be read without the rest.
 
-    scalar       | kind | value (scalars.pyx)                        how long it is, its container says
+    scalar       | kind | value (scalars.pyx)                        its container knows its length
     container    | kind and width | count | ends ... | pieces ...    array: values; object: name, value, name, value ...
 
-An end is where a piece ends among the pieces, 1, 2 or 4 bytes wide, so that any piece is found at once. Names keep
-their order and are searched one after the other. Elements tell their own kinds, which is why JSON, arrays and the
-fields of flexible tables are all documents. An int of more than 64 bits is kept as a decimal.
+An end is the offset at which a piece ends, 1, 2 or 4 bytes wide, so any piece is found in constant time. Names keep
+their order and are searched linearly. Elements carry their own kinds, which is why JSON, arrays and the fields of
+flexible tables are all documents. An int of more than 64 bits is stored as a decimal.
 """
 import decimal as _decimal
 
@@ -150,7 +150,7 @@ cdef int too_deep() except -1:
 
 
 cdef int put_moment(object value, Buffer *out) except -1:
-    """A moment as BSON has it: whole milliseconds; without a zone it is in UTC."""
+    """Appends a datetime as BSON has it: in whole milliseconds, and in UTC if it is naive."""
     cdef size_t start
     cdef int64_t moment
     checked(buffer_byte(out, VALUE_TIMESTAMPTZ))
@@ -181,7 +181,7 @@ cdef int put_registered(object value, Buffer *out) except -1:
 
 cdef int put_member(object name, object item, size_t start, Buffer *out, Buffer *ends, int depth,
                     bint is_bson) except -1:
-    """One of an object that begins at `start`."""
+    """Appends a member of the object that begins at `start`."""
     cdef Py_ssize_t size
     cdef const char *text
     if not isinstance(name, str):
@@ -221,9 +221,9 @@ cdef int put_value(object value, Buffer *out, Buffer *ends, int depth, bint is_b
         return checked(container_finish(out, start, VALUE_ARRAY, ends, ends_start))
     if put_registered(value, out):
         return 0
-    known = own_value(value)                             # a number of NumPy's is a number
-    if type(known) is not type(value):
-        return put_value(known, out, ends, depth, is_bson)
+    native = own_value(value)                            # NumPy's numbers, for example
+    if type(native) is not type(value):
+        return put_value(native, out, ends, depth, is_bson)
     raise invalid_document(f"a document cannot hold {type(value).__name__} ({value!r:.80})")
 
 
@@ -313,19 +313,19 @@ cdef object get_value(const char *p, size_t size, int depth, bint is_bson):
     return members
 
 
-cdef int document_to_fields(const char *p, size_t size, tuple wanted, dict members) except -1:
+cdef int document_to_fields(const char *p, size_t size, tuple projection, dict members) except -1:
     cdef Container container
     cdef const char *piece
     cdef size_t piece_size
     cdef uint64_t i
     checked(container_open(p, size, &container))
     if container.kind != VALUE_JSON:
-        checked(damaged("the fields of a document are no object"))
-    if wanted is None:
+        checked(damaged("the fields of a document are not an object"))
+    if projection is None:
         return get_members(&container, 0, True, members)
     for i in range(0, container.piece_count, 2):
         checked(container_piece(&container, i, &piece, &piece_size))
-        for name in wanted:
+        for name in projection:
             if PyBytes_GET_SIZE(name) == <Py_ssize_t> piece_size and (
                     memcmp(PyBytes_AS_STRING(name), piece, piece_size) == 0):
                 checked(container_piece(&container, i + 1, &piece, &piece_size))
@@ -344,8 +344,8 @@ cdef object document_to_bson(const char *p, size_t size):
 
 # -------------------------------------------------------------------- paths
 
-cdef int container_find(const Container *container, const char *name, size_t name_size, const char **found,
-                   size_t *found_size) noexcept nogil:
+cdef int container_find(const Container *container, const char *name, size_t name_size, const char **value,
+                        size_t *value_size) noexcept nogil:
     cdef const char *piece
     cdef size_t size
     cdef uint64_t i
@@ -355,12 +355,12 @@ cdef int container_find(const Container *container, const char *name, size_t nam
         if status < 0:
             return status
         if size == name_size and memcmp(piece, name, size) == 0:
-            status = container_piece(container, i + 1, found, found_size)
+            status = container_piece(container, i + 1, value, value_size)
             return status if status < 0 else 1
     return 0
 
 
-cdef int document_find(const char *p, size_t size, tuple path, const char **found, size_t *found_size) except -1:
+cdef int document_find(const char *p, size_t size, tuple path, const char **value, size_t *value_size) except -1:
     cdef Container container
     cdef const char *name
     cdef Py_ssize_t name_size
@@ -391,7 +391,7 @@ cdef int document_find(const char *p, size_t size, tuple path, const char **foun
             checked(container_piece(&container, position, &p, &size))
         else:
             raise TypeError(f"a step of a path must be str or int, not {type(step).__name__}")
-    found[0], found_size[0] = p, size
+    value[0], value_size[0] = p, size
     return 1
 
 
@@ -404,7 +404,7 @@ cdef int json_string(const char *p, size_t size, Buffer *out) noexcept nogil:
     cdef uint8_t byte
     cdef int status = buffer_byte(out, 34)
     if not is_utf8(p, size):
-        return damaged("a text is no UTF-8")
+        return damaged("a text is not UTF-8")
     if status == 0:
         status = buffer_reserve(out, size + 1)
     while status == 0 and p < end:
@@ -450,7 +450,7 @@ cdef int hexadecimal_append(const char *p, size_t size, Buffer *out) noexcept no
 
 
 cdef int json_bson(int kind, const char *p, size_t size, Buffer *out) noexcept nogil:
-    """What only documents hold: an object id in hexadecimal, code and a regex's pattern as they are."""
+    """The kinds that only documents hold: an object id in hexadecimal, code and a regex's pattern as they are."""
     cdef const char *zero
     cdef uint64_t stamp
     cdef int status
@@ -493,7 +493,7 @@ cdef int json_number(int kind, const char *p, size_t size, Buffer *out) noexcept
             status = buffer_byte(out, 45)
         return digits_append(out, -<uint64_t> number if number < 0 else <uint64_t> number) if status == 0 else status
     if kind == VALUE_DECIMAL:
-        if size == 1 and <uint8_t> p[0] > DECIMAL_NEGATIVE:              # a name, no number
+        if size == 1 and <uint8_t> p[0] > DECIMAL_NEGATIVE:              # NaN or an infinity
             return quoted_decimal(p, size, out)
         return number_text(p, size, out)
     status = float_get(p, size, &real)
@@ -573,8 +573,8 @@ cdef int document_json(const char *p, size_t size, Buffer *out) noexcept nogil:
 # -------------------------------------------------------------------- what Python calls
 
 def encode(value, bint is_bson=False):
-    """A value as a document. TypeError: it cannot be stored; LimitExceeded: nested too deeply. With `is_bson` as
-    PyMongo has it: moments in milliseconds, those without a zone in UTC; an int over 64 bits is an OverflowError."""
+    """A value as a document. TypeError: it cannot be stored; LimitExceeded: nested too deeply. `is_bson` follows
+    PyMongo: datetimes are cut to milliseconds and naive ones are UTC; an int over 64 bits is an OverflowError."""
     cdef char storage[STACK_BYTES]
     cdef Buffer out
     buffer_init(&out, storage, STACK_BYTES)
@@ -586,40 +586,40 @@ def encode(value, bint is_bson=False):
 
 
 def decode(data, bint is_bson=False):
-    """The value. CorruptionError: it is no document. With `is_bson` as PyMongo has it: decimals as Decimal128, moments
-    without a zone."""
-    cdef Input given
-    input_open(&given, data, "a document")
+    """The value. CorruptionError: the data is not a document. `is_bson` follows PyMongo: decimals are Decimal128, and
+    datetimes are naive."""
+    cdef Input source
+    input_open(&source, data, "a document")
     try:
-        return get_value(given.data, given.size, 0, is_bson)
+        return get_value(source.data, source.size, 0, is_bson)
     finally:
-        input_close(&given)
+        input_close(&source)
 
 
 def get(data, tuple path not None):
     """The value at a path of names and positions (negative: from the end), or MISSING."""
-    cdef Input given
-    cdef const char *found
-    cdef size_t found_size
-    input_open(&given, data, "a document")
+    cdef Input source
+    cdef const char *value
+    cdef size_t value_size
+    input_open(&source, data, "a document")
     try:
-        if document_find(given.data, given.size, path, &found, &found_size) == 0:
+        if document_find(source.data, source.size, path, &value, &value_size) == 0:
             return MISSING
-        return document_to_python(found, found_size)
+        return document_to_python(value, value_size)
     finally:
-        input_close(&given)
+        input_close(&source)
 
 
 def to_json_text(data):
     """JSON in UTF-8 without blanks; what JSON lacks becomes a string."""
     cdef char storage[STACK_BYTES]
-    cdef Input given
+    cdef Input source
     cdef Buffer out
     buffer_init(&out, storage, STACK_BYTES)
-    input_open(&given, data, "a document")
+    input_open(&source, data, "a document")
     try:
-        checked(document_json(given.data, given.size, &out))
+        checked(document_json(source.data, source.size, &out))
         return PyBytes_FromStringAndSize(out.data, out.size)
     finally:
         buffer_free(&out)
-        input_close(&given)
+        input_close(&source)

@@ -2,4 +2,4 @@
 from typing_extensions import Buffer
 
 def compare(a: Buffer, b: Buffer) -> int:
-    """-1, 0 or 1: how two documents stand to each other. CorruptionError: one is none."""
+    """Compares two documents: -1, 0 or 1. CorruptionError: one is not a document."""

@@ -1,8 +1,8 @@
 """The order of documents: classes as in key tuples, numbers by their exact value across kinds, NaN before all of them.
 
-It differs from key tuples (key_tuple.pyx) in three things, where MongoDB's documentation says so: NaN comes first and
-not last, an object is compared member by member in its own order (class, name, value) and not by sorted names, and a
-float is the number it is, not the decimal it shows as.
+It follows MongoDB's documentation where that differs from key tuples (key_tuple.pyx): NaN comes first, not last;
+objects are compared member by member in their own order (class, name, value), not by sorted names; and a float counts
+with its exact value, not as the decimal that repr() shows.
 """
 from libc.math cimport ldexp
 from libc.stdint cimport int64_t, uint8_t, uint64_t
@@ -72,7 +72,7 @@ cdef inline int compare_bytes(const char *a, size_t a_size, const char *b, size_
 # -------------------------------------------------------------------- numbers
 
 cdef int compare_int_float(int64_t a, double b) noexcept nogil:
-    """`b` is no NaN."""
+    """`b` is not NaN."""
     cdef int64_t whole
     if b >= ldexp(1.0, 63):
         return -1
@@ -142,7 +142,7 @@ cdef int exact_number(int kind, const char *p, size_t size, Number *out, Buffer 
 
 
 cdef int nearest_float(int kind, const char *p, size_t size, double *out) noexcept nogil:
-    """A number as the float next to it; NaN and the infinities as themselves."""
+    """The float nearest to a number; NaN and the infinities are unchanged."""
     cdef char storage[STACK_DIGITS]
     cdef Buffer text
     cdef int64_t whole
@@ -163,7 +163,8 @@ cdef int nearest_float(int kind, const char *p, size_t size, double *out) noexce
 
 cdef int compare_decimals(int a_kind, const char *a, size_t a_size, int b_kind, const char *b, size_t b_size,
                           int *order) noexcept nogil:
-    """Where at least one is a decimal: by their floats, which keep order, and where these are equal by all digits."""
+    """At least one is a decimal. Compares their nearest floats, which preserves order; if those are equal, all
+    digits."""
     cdef char a_storage[STACK_DIGITS]
     cdef char b_storage[STACK_DIGITS]
     cdef Buffer a_digits, b_digits
@@ -205,7 +206,7 @@ cdef inline bint is_infinite(int kind, const char *p, size_t size) noexcept nogi
 
 cdef int infinite_order(int a_kind, const char *a, size_t a_size, int b_kind, const char *b, size_t b_size, double sign,
                         int *order) noexcept nogil:
-    """Of two numbers whose floats are the same infinity; 1: neither is infinite itself."""
+    """Orders two numbers that round to the same infinity. Returns 1 if both are finite."""
     cdef bint a_is = is_infinite(a_kind, a, a_size), b_is = is_infinite(b_kind, b, b_size)
     if not a_is and not b_is:
         return 1
@@ -370,7 +371,7 @@ cdef int document_compare(const char *a, size_t a_size, const char *b, size_t b_
 
 
 def compare(a, b):
-    """-1, 0 or 1: how two documents stand to each other. CorruptionError: one is none."""
+    """Compares two documents: -1, 0 or 1. CorruptionError: one is not a document."""
     cdef Input left, right
     cdef int order = 0, status
     input_open(&left, a, "a document")

@@ -1,16 +1,16 @@
-# Fields of documents as columns: what stands at a path, as a record would hold a value of the column's kind.
+# Fields of documents as columns: the value at a path, encoded as a record holds a value of the column's kind.
 from libc.stdint cimport uint32_t
 from libc.stddef cimport size_t
 
 from .scalars cimport Buffer
 
 cdef enum:
-    FIELD_OTHER = 3                  # beside record.pxd's FieldState: a value that the kind does not have
+    FIELD_OTHER = 3                  # extends FieldState of record.pxd: the value has another kind
 
 cdef enum Reading:                   # which values fit a kind
-    READING_EQUAL = 0                # also numbers of other kinds that are equal; behind an array is nothing
-    READING_EXACT = 1                # just those of the kind
-    READING_NUMBER = 2               # of floats also ints; of bools, whether the number there is an int
+    READING_EQUAL = 0                # also equal numbers of other kinds; a path through an array finds nothing
+    READING_EXACT = 1                # only values of the kind
+    READING_NUMBER = 2               # a float column also takes ints; a bool column tells whether the number is an int
 
 cdef struct PathStep:
     const char *name
@@ -22,8 +22,8 @@ cdef struct PathReader:
     uint32_t count
     PathStep *steps                  # [count]
 
-# FIELD_NULL: null, or nothing is there; FIELD_VALUE; FIELD_OTHER; or a status. The value stands in the document, or in
-# `scratch`, which is emptied first.
+# Returns FIELD_NULL (null or missing), FIELD_VALUE, FIELD_OTHER or a status. The value points into the document, or
+# into `scratch`, which is emptied first.
 cdef int path_find(const PathReader *path, const char *document, size_t document_size, const char **value,
                    size_t *value_size, Buffer *scratch) noexcept nogil
 

@@ -1,4 +1,4 @@
-"""Fields of documents as columns: what stands at a path, as a record would hold a value of the column's kind."""
+"""Fields of documents as columns: the value at a path, encoded as a record holds a value of the column's kind."""
 from collections.abc import Iterable
 from typing import Any, Final
 
@@ -11,13 +11,14 @@ class FieldMismatch(Exception):
 
     @property
     def label(self) -> Any:
-        """What the FieldPath was given."""
+        """The label of the FieldPath."""
 
 class FieldPath:
-    """The value at `names`, one inside the other, as one of `kind`: bool .. uuid, or json or any for whatever it is.
+    """The value at the path `names`, read as `kind`: bool .. uuid, or json or any for values of every kind.
 
-    `reading`: EQUAL: also numbers of other kinds that are equal; behind an array is nothing. EXACT: just values of the
-    kind. NUMBER: as EXACT, but of floats also ints; and of bools, whether the number there is an int."""
+    `reading`: EQUAL also takes equal numbers of other kinds, and finds nothing through an array. EXACT takes only
+    values of the kind. NUMBER is EXACT, except that a float column also takes ints, and a bool column tells whether the
+    number is an int."""
 
     label: object
     def __init__(self, names: Iterable[str], kind: int, label: object = None, reading: int = 0) -> None: ...

@@ -1,11 +1,11 @@
-"""Fields of documents as columns: what stands at a path, as a record would hold a value of the column's kind.
+"""Fields of documents as columns: the value at a path, encoded as a record holds a value of the column's kind.
 
     {"at": {"zip": "1"}}     path at, zip    kind text     ->  "1"
     {"age": 36}              path age        kind float    ->  36.0: an int and a short decimal are floats too
     {"age": "old"}           path age        kind int      ->  FieldMismatch
 
-So a column of a collection has one type, although nothing holds its documents to it: who reads a value that does not
-fit is told, and plans again with a type that takes any.
+So a column of a collection has one type, although nothing forces its documents to: a reader that meets a value of
+another kind gets FieldMismatch, and plans again with a type that takes any value.
 """
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -20,8 +20,8 @@ from .scalars cimport (Buffer, DECIMAL_NEGATIVE, DECIMAL_SCALE_BIAS, Number, VAL
                        buffer_init, float_append, int_append, int_get, is_scalar, number_get)
 
 cdef enum:
-    FLOAT_DIGITS = 15                # that a decimal may have and still be found again from its float
-    FLOAT_POWER = 22                 # the greatest power of ten that is a float without an error
+    FLOAT_DIGITS = 15                # the most digits of a decimal that survive a round trip through a float
+    FLOAT_POWER = 22                 # the greatest power of ten that a float holds exactly
     NUMBER_STACK_BYTES = 64
 
 cdef int64_t MAX_FLOAT_INT = 1 << 53
@@ -36,12 +36,12 @@ class FieldMismatch(Exception):
 
     @property
     def label(self):
-        """What the FieldPath was given."""
+        """The label of the FieldPath."""
         return self.args[0]
 
 
 cdef class FieldPath:
-    """The value at `names`, one inside the other, as one of `kind`: bool .. uuid, or json or any for whatever it is."""
+    """The value at the path `names`, read as `kind`: bool .. uuid, or json or any for values of every kind."""
 
     def __cinit__(self, names, int kind, label=None, int reading=READING_EQUAL):
         cdef uint32_t i
@@ -109,8 +109,8 @@ cdef int path_find(const PathReader *path, const char *p, size_t size, const cha
     return FIELD_OTHER
 
 
-cdef int convert(int kind, int wanted, const char *p, size_t size, Buffer *out) noexcept nogil:
-    """An int or decimal as a number of the other kind that it equals."""
+cdef int convert(int kind, int target, const char *p, size_t size, Buffer *out) noexcept nogil:
+    """Converts an int or a decimal to an equal number of the kind `target`."""
     cdef int64_t integer
     cdef double number
     cdef int status
@@ -118,15 +118,15 @@ cdef int convert(int kind, int wanted, const char *p, size_t size, Buffer *out) 
         status = int_get(p, size, &integer)
         if status < 0:
             return status
-        if wanted == VALUE_DECIMAL:
+        if target == VALUE_DECIMAL:
             status = buffer_byte(out, DECIMAL_SCALE_BIAS)
             if status == 0:
                 status = int_append(out, integer)
-        elif wanted == VALUE_FLOAT and -MAX_FLOAT_INT <= integer <= MAX_FLOAT_INT:
+        elif target == VALUE_FLOAT and -MAX_FLOAT_INT <= integer <= MAX_FLOAT_INT:
             status = float_append(out, <double> integer)
         else:
             return FIELD_OTHER
-    elif wanted == VALUE_FLOAT:
+    elif target == VALUE_FLOAT:
         status = short_float(p, size, &number)
         if status != 0:
             return status
@@ -137,8 +137,8 @@ cdef int convert(int kind, int wanted, const char *p, size_t size, Buffer *out) 
 
 
 cdef int short_float(const char *p, size_t size, double *out) noexcept nogil:
-    """0; FIELD_OTHER: the decimal has digits that a float does not keep, or is no finite number. Both the digits and
-    the power of ten are floats without an error here, so what is made of them is the nearest float there is."""
+    """0, or FIELD_OTHER if the decimal is not finite or has more digits than a float keeps. Both the digits and the
+    power of ten are exact floats here, so the result is correctly rounded."""
     cdef char storage[NUMBER_STACK_BYTES]
     cdef Buffer digits
     cdef Number number

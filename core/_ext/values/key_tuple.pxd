@@ -5,7 +5,7 @@ from libc.stddef cimport size_t
 from .scalars cimport Buffer
 
 cdef enum:
-    KEY_NULL_FIRST = 0x00            # the byte of a NULL; every value begins with one in between, inverted or not
+    KEY_NULL_FIRST = 0x00            # the byte of a NULL; the first byte of every value lies between these two
     KEY_NULL_LAST = 0xFF
 
 cdef struct KeyColumn:
@@ -16,8 +16,8 @@ cdef struct KeyColumn:
 # Appends a value given as a record holds it (scalars.pxd; JSON, arrays and ANY as documents).
 cdef int key_append(const KeyColumn *column, const char *value, size_t value_size, Buffer *out) noexcept nogil
 cdef int key_append_null(const KeyColumn *column, Buffer *out) noexcept nogil
-# The reverse: appends the value at `p` to `out` and moves `p` behind it. FIELD_VALUE, FIELD_NULL (record.pxd) or a
-# status. `ends` is for its own use, empty before and after.
+# The reverse: appends the value at `p` to `out` and advances `p`. Returns FIELD_VALUE, FIELD_NULL (record.pxd) or a
+# status. `ends` is scratch space, empty before and after.
 cdef int key_read(const KeyColumn *column, const char **p, const char *end, Buffer *out, Buffer *ends) noexcept nogil
 
 cdef class KeyCodec:

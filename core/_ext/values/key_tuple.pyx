@@ -1,20 +1,20 @@
 """Key tuples: values as bytes whose order is the order of the values, and which can be read back.
 
     NULL            00 first or FF last, as the column says
-    int and kin     -16 .. 221 in the first byte; else its length there, and the bytes, highest first
-    float           8 bytes, sign turned, all turned if negative
+    int, date, ...  -16 .. 221 in the first byte; else the length there, then the bytes, big-endian
+    float           8 bytes, with the sign bit flipped, or all bits if negative
     text, bytes     00 as 01 01, 01 as 01 02; ends with 00
     decimal         sign, exponent, two digits a byte with "more follow" in the lowest bit
     interval        whole days and the rest, then months and days to tell equal ones apart
     uuid            16 bytes
     any             class of the value, then as above; containers end with 00
 
-A first byte that could be taken for a NULL's gets 01 or FE in front. No value's bytes are the beginning of another's,
-so a tuple's bytes are the beginning of just those keys that begin with its values. A descending column has all bytes of
-its values inverted.
+A first byte that could be mistaken for a NULL gets 01 or FE in front. No encoded value is a prefix of another, so an
+encoded tuple is a prefix of exactly the keys that begin with its values. A descending column has all bytes of its
+values inverted.
 
-In ANY numbers compare across kinds, a float counting as the decimal that repr() shows. So equal numbers have one key,
-and it comes back as one of them (key_values.pyx, number_value).
+In ANY, numbers compare across kinds, and a float counts as the decimal that repr() shows. So equal numbers share one
+key, which decodes to one of them (number_value in key_values.pyx).
 """
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.ref cimport Py_INCREF
@@ -257,7 +257,7 @@ cdef int any_class(int kind) noexcept nogil:
 
 
 cdef int put_bson(int kind, const char *p, size_t size, Buffer *out) noexcept nogil:
-    """What only documents hold, behind its class."""
+    """Appends a value of a kind that only documents hold; its class byte is written already."""
     cdef char stamp[BSON_TIMESTAMP_BYTES]
     cdef const char *zero
     cdef int status
@@ -427,7 +427,7 @@ cdef class KeyCodec:
         for i in range(self.count):
             kind, is_descending, nulls_first = self.columns[i]
             if not VALUE_BOOL <= kind <= VALUE_ANY:
-                raise ValueError(f"no kind of a stored value: {kind}")
+                raise ValueError(f"not a kind of stored value: {kind}")
             self.column_array[i].kind = kind
             self.column_array[i].mask = 0xFF if is_descending else 0
             self.column_array[i].null_byte = KEY_NULL_FIRST if nulls_first else KEY_NULL_LAST
@@ -459,7 +459,7 @@ cdef class KeyCodec:
         return 0
 
     def encode(self, values, count=None):
-        """The key of a list or tuple of values, None for NULL; with `count`, of the first so many."""
+        """The key of a list or tuple of values, None for NULL; with `count`, of only the first `count` values."""
         cdef char storage[STACK_BYTES]
         cdef Buffer out
         if count is None and len(values) != self.count:
@@ -472,24 +472,24 @@ cdef class KeyCodec:
             buffer_free(&out)
 
     def decode(self, data, size_t offset=0):
-        """The values of the key that begins at `offset`; what follows it is not looked at."""
+        """The values of the key that begins at `offset`; what follows it is ignored."""
         cdef char storage[STACK_BYTES]
         cdef char ends_storage[STACK_ENDS * 4]
         cdef Buffer scratch, ends
-        cdef Input given
+        cdef Input key
         cdef const char *p
         cdef const char *end
         cdef uint32_t i
         cdef int state
         cdef tuple row
         cdef object value
-        input_open(&given, data, "a key")
+        input_open(&key, data, "a key")
         buffer_init(&scratch, storage, STACK_BYTES)
         buffer_init(&ends, ends_storage, STACK_ENDS * 4)
         try:
-            if offset > given.size:
-                raise ValueError("the offset is behind the key")
-            p, end = given.data + offset, given.data + given.size
+            if offset > key.size:
+                raise ValueError("the offset is beyond the key")
+            p, end = key.data + offset, key.data + key.size
             row = PyTuple_New(self.count)
             for i in range(self.count):
                 scratch.size = 0
@@ -504,30 +504,30 @@ cdef class KeyCodec:
         finally:
             buffer_free(&scratch)
             buffer_free(&ends)
-            input_close(&given)
+            input_close(&key)
 
     def skip(self, data, size_t offset=0, count=None):
-        """The offset behind the first `count` values (None: all) of the key that begins at `offset`."""
+        """The offset after the first `count` values (None: all) of the key that begins at `offset`."""
         cdef char storage[STACK_BYTES]
         cdef char ends_storage[STACK_ENDS * 4]
         cdef Buffer scratch, ends
-        cdef Input given
+        cdef Input key
         cdef const char *p
-        cdef uint32_t wanted = self.count if count is None else count, i
-        if wanted > self.count:
-            raise ValueError(f"{wanted} of {self.count} columns of a key")
-        input_open(&given, data, "a key")
+        cdef uint32_t skipped = self.count if count is None else count, i
+        if skipped > self.count:
+            raise ValueError(f"{skipped} of {self.count} columns of a key")
+        input_open(&key, data, "a key")
         buffer_init(&scratch, storage, STACK_BYTES)
         buffer_init(&ends, ends_storage, STACK_ENDS * 4)
         try:
-            if offset > given.size:
-                raise ValueError("the offset is behind the key")
-            p = given.data + offset
-            for i in range(wanted):
+            if offset > key.size:
+                raise ValueError("the offset is beyond the key")
+            p = key.data + offset
+            for i in range(skipped):
                 scratch.size = 0
-                checked(key_read(&self.column_array[i], &p, given.data + given.size, &scratch, &ends))
-            return p - given.data
+                checked(key_read(&self.column_array[i], &p, key.data + key.size, &scratch, &ends))
+            return p - key.data
         finally:
             buffer_free(&scratch)
             buffer_free(&ends)
-            input_close(&given)
+            input_close(&key)

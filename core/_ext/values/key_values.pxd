@@ -20,7 +20,7 @@ cdef enum:
     NUMBER_INFINITY = 0x24
     NUMBER_NAN = 0x25
 
-# Where a key is being read; every byte counts after it was inverted by `mask`.
+# The position in a key that is being read. Each byte is XORed with `mask`.
 cdef struct Source:
     const uint8_t *p
     const uint8_t *end
@@ -34,21 +34,21 @@ cdef inline int next_byte(Source *source) noexcept nogil:
     return (source.p - 1)[0] ^ source.mask
 
 cdef int key_damaged() noexcept nogil
-cdef void key_invert(Buffer *out, size_t start) noexcept nogil         # all bytes behind `start`
+cdef void key_invert(Buffer *out, size_t start) noexcept nogil         # all bytes from `start` on
 cdef int put_int(int64_t value, Buffer *out) noexcept nogil
 cdef int read_int(Source *source, int64_t *out) noexcept nogil
-cdef int put_fixed(const char *p, size_t size, Buffer *out) noexcept nogil     # bytes of a known number, at least one
+cdef int put_fixed(const char *p, size_t size, Buffer *out) noexcept nogil     # a fixed size, at least 1
 cdef int read_fixed(Source *source, char *p, size_t size) noexcept nogil
 cdef int put_float(double value, Buffer *out) noexcept nogil
 cdef int read_float(Source *source, double *out) noexcept nogil
 cdef int put_text(const char *p, size_t size, Buffer *out) noexcept nogil
 cdef int read_text(Source *source, Buffer *out) noexcept nogil
-# The same where a NULL might stand instead.
+# The same with a guard byte, for positions that may also hold a NULL.
 cdef int put_guarded_text(const char *p, size_t size, Buffer *out) noexcept nogil
 cdef int read_guarded_text(Source *source, Buffer *out) noexcept nogil
 # `value` and what is appended to `out` are decimals as records hold them.
 cdef int put_decimal(const char *value, size_t size, Buffer *out) noexcept nogil
 cdef int read_decimal(Source *source, Buffer *out) noexcept nogil
-# A value of kind INT, FLOAT or DECIMAL by number alone; back comes a document.
+# Encodes an INT, FLOAT or DECIMAL by its numeric value alone. Reading it gives a document.
 cdef int put_any_number(int kind, const char *value, size_t size, Buffer *out) noexcept nogil
 cdef int read_any_number(Source *source, int first, Buffer *out) noexcept nogil

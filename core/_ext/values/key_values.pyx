@@ -1,4 +1,4 @@
-"""The keys of single values: bytes that compare as the values do. core/_ext/values/key_tuple.pyx says how they look."""
+"""The keys of single values: bytes that compare as the values do. key_tuple.pyx describes their layout."""
 from libc.math cimport INFINITY, NAN
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.stddef cimport size_t
@@ -17,7 +17,7 @@ cdef extern from *:
 
 cdef enum:
     STACK_DIGITS = 128
-    # a decimal that ends in zeros is written out with up to so many of them, as declared ones can have
+    # the most trailing zeros that a decimal is written out with: as many as a declared type can have
     PLAIN_ZEROS_MAX = 1000
 
 
@@ -232,7 +232,7 @@ cdef void key_invert(Buffer *out, size_t start) noexcept nogil:
 
 
 cdef int read_number(Source *source, int first, Number *number, Buffer *digits) noexcept nogil:
-    """After its first byte; digits without zeros at the end. Zero has the digit 0."""
+    """Reads a number whose first byte is consumed. The digits have no trailing zeros; zero has the digit 0."""
     cdef uint8_t mask = source.mask
     cdef int byte, status
     digits.size = 0
@@ -272,7 +272,7 @@ cdef int read_number(Source *source, int first, Number *number, Buffer *digits) 
 
 
 cdef int write_out(Number *number, Buffer *digits) noexcept nogil:
-    """Digits down to the point, as people write whole numbers."""
+    """Pads the digits with zeros down to the point, so that a whole number has no exponent."""
     cdef int status
     if not 0 < number.exponent <= PLAIN_ZEROS_MAX:
         return 0
@@ -331,34 +331,34 @@ cdef int put_any_number(int kind, const char *value, size_t size, Buffer *out) n
     return status
 
 
-cdef bint is_shown(const Number *number, const Buffer *digits, double *real) noexcept nogil:
-    """Whether a float shows this number, which has no zeros at its end; that float."""
+cdef bint is_float_repr(const Number *number, const Buffer *digits, double *real) noexcept nogil:
+    """Whether this number, which has no trailing zeros, is the repr() of a float. Sets `real` to that float."""
     cdef char storage[STACK_DIGITS]
-    cdef char again_storage[STACK_DIGITS]
-    cdef Buffer text, again
+    cdef char round_trip_storage[STACK_DIGITS]
+    cdef Buffer text, round_trip
     cdef Number other
     cdef bint same = False
-    if digits.size > 17:                                    # no float needs more to be told from the others
+    if digits.size > 17:                                    # no repr() has more digits
         return False
     buffer_init(&text, storage, STACK_DIGITS)
-    buffer_init(&again, again_storage, STACK_DIGITS)
-    if (number_append(&text, number, digits.data) == 0 and number_text(text.data, text.size, &again) == 0
-            and float_parse(again.data, again.size, real) == 0):
-        again.size = text.size = 0
-        if (float_text(real[0], &again) == 0 and number_parse(again.data, again.size, &text) == 0
-                and number_get(text.data, text.size, &other, &again) == 0):
-            while again.size > 1 and again.data[again.size - 1] == 48:
-                again.size -= 1
+    buffer_init(&round_trip, round_trip_storage, STACK_DIGITS)
+    if (number_append(&text, number, digits.data) == 0 and number_text(text.data, text.size, &round_trip) == 0
+            and float_parse(round_trip.data, round_trip.size, real) == 0):
+        round_trip.size = text.size = 0
+        if (float_text(real[0], &round_trip) == 0 and number_parse(round_trip.data, round_trip.size, &text) == 0
+                and number_get(text.data, text.size, &other, &round_trip) == 0):
+            while round_trip.size > 1 and round_trip.data[round_trip.size - 1] == 48:
+                round_trip.size -= 1
                 other.exponent += 1
-            same = (other.form == number.form and other.exponent == number.exponent and again.size == digits.size
-                    and memcmp(again.data, digits.data, again.size) == 0)
+            same = (other.form == number.form and other.exponent == number.exponent and round_trip.size == digits.size
+                    and memcmp(round_trip.data, digits.data, round_trip.size) == 0)
     buffer_free(&text)
-    buffer_free(&again)
+    buffer_free(&round_trip)
     return same
 
 
 cdef int number_value(Number *number, Buffer *digits, Buffer *out) noexcept nogil:
-    """Appends the number as a document: an int where it is whole and fits, else a float that shows it, else a
+    """Appends the number as a document: an int if it is whole and fits, else a float with that repr(), else a
     decimal."""
     cdef uint64_t magnitude = 0
     cdef double real
@@ -376,7 +376,7 @@ cdef int number_value(Number *number, Buffer *digits, Buffer *out) noexcept nogi
             if status < 0:
                 return status
             return int_append(out, <int64_t> (-magnitude if number.form == DECIMAL_NEGATIVE else magnitude))
-    if is_shown(number, digits, &real):
+    if is_float_repr(number, digits, &real):
         status = buffer_byte(out, VALUE_FLOAT)
         return float_append(out, real) if status == 0 else status
     status = buffer_byte(out, VALUE_DECIMAL)

@@ -1,7 +1,7 @@
 """Python objects to scalar bytes (scalars.pyx) and back.
 
-Strict: a value must be of the type of its kind already, and bool is no int. Subclasses are taken for what they extend
-and come back as that, but a datetime is no date.
+Strict: a value must already have the type of its kind, and a bool is not an int. A subclass is stored and read back as
+its base class, except that a datetime is not a date.
 """
 from cpython.bytes cimport (PyBytes_AS_STRING, PyBytes_Check, PyBytes_CheckExact, PyBytes_FromStringAndSize,
                             PyBytes_GET_SIZE)
@@ -69,7 +69,7 @@ cdef tuple KIND_NAMES = ("None", "bool", "int", "float", "decimal.Decimal", "str
                          "datetime.time", "datetime.datetime without a zone", "datetime.datetime with a zone",
                          "Interval", "uuid.UUID")
 cdef object _Decimal = _decimal.Decimal
-cdef object _UUID = None                         # its module takes long to load: when the first one is met
+cdef object _UUID = None                         # imported on first use, because that is slow
 cdef object _unknown_safety = None
 cdef object _new = object.__new__
 cdef object _Interval = None                     # core/values.py sets these
@@ -84,24 +84,24 @@ cdef object _utc = _datetime.timezone.utc
 
 
 def register_values(interval_class, json_null, infinite):
-    """Gives the class of intervals, a named tuple of months, days and microseconds; the object that is JSON's null
-    where NULL is None; and a function that makes infinite dates and timestamps (core/query/values/infinite.py)."""
+    """Registers the class of intervals, a named tuple of months, days and microseconds; the object that stands for
+    JSON's null, since None is NULL; and the constructor of infinite dates and timestamps
+    (core/query/values/infinite.py)."""
     global _Interval, _json_null, _infinite
     _Interval, _json_null, _infinite = interval_class, json_null, infinite
 
 
 def register_document_loader(loader):
-    """Gives the function that imports what calls register_document_classes."""
+    """Registers a function that imports the module which calls register_document_classes."""
     global _load_document_classes
     _load_document_classes = loader
 
 
 def register_document_classes(writers, readers, error, own=None):
-    """Gives the classes of object ids and other values that stand in documents only. `writers`: for each class a
-    function from a value to its kind and payload; `readers`: for each kind a function from payload to value. The
-    payload of a decimal is its text, else it is the bytes of docs/formats.md. `error`: raised for values and names that
-    no document holds. `own`: a function that makes ours of values of other packages, and gives back what it does not
-    know."""
+    """Registers the classes of object ids and other values that occur only in documents. `writers`: for each class, a
+    function from a value to its kind and payload; `readers`: for each kind, a function from payload to value. The
+    payload is the text of a decimal, else the bytes of docs/formats.md. `error`: raised for values and names that a
+    document cannot hold. `own`: converts values of other packages to ours, and returns unknown ones unchanged."""
     global _invalid_document, _own
     _own = own or _own
     _writers.update(writers)
@@ -197,7 +197,7 @@ cdef int load_uuids() except -1:
 
 cdef bint is_uuid(object value) except -1:
     if _UUID is None:
-        if "uuid" not in _sys.modules:                      # then there are none
+        if "uuid" not in _sys.modules:                      # then no UUID can exist
             return False
         load_uuids()
     return isinstance(value, _UUID)
@@ -225,7 +225,7 @@ cdef int put_decimal(object value, Buffer *out) except -1:
 
 
 cdef int put_infinite(int kind, object value, Buffer *out) except -1:
-    """Of core/query/values/infinite.py; 1: it is none."""
+    """Appends a value of core/query/values/infinite.py. Returns 1 if the value is finite."""
     cdef object sign = getattr(value, "infinity", None)
     cdef int64_t unit = 1 if kind == VALUE_DATE else DAY_MICROSECONDS
     if sign is None:
@@ -317,7 +317,7 @@ cdef int scalar_append(int kind, object value, Buffer *out) except -1:
             return wrong_type(kind, value)
         plain = value.bytes
         return checked(buffer_append(out, PyBytes_AS_STRING(plain), PyBytes_GET_SIZE(plain)))
-    raise ValueError(f"no kind of a stored value: {kind}")
+    raise ValueError(f"not a kind of stored value: {kind}")
 
 
 cdef int float_text(double value, Buffer *out) noexcept with gil:
@@ -335,7 +335,7 @@ cdef int float_text(double value, Buffer *out) noexcept with gil:
 cdef int float_parse(const char *text, size_t size, double *out) noexcept with gil:
     cdef bytes copy
     try:
-        copy = text[:size]                                  # with a zero behind it
+        copy = text[:size]                                  # adds the terminating zero
         out[0] = PyOS_string_to_double(PyBytes_AS_STRING(copy), NULL, NULL)
     except (MemoryError, OverflowError, ValueError):
         return fail(CORRUPTION, "a number has no float", NULL, <uint64_t> NO_OFFSET)
@@ -353,7 +353,7 @@ cdef object get_text(const char *p, size_t size):
     try:
         return PyUnicode_DecodeUTF8(p, size, NULL)
     except UnicodeDecodeError:
-        return damaged("a text is no UTF-8")
+        return damaged("a text is not UTF-8")
 
 
 cdef object get_decimal(const char *p, size_t size):

@@ -1,4 +1,4 @@
-# Records: the fields of a row, each found without the others. Layout: docs/formats.md.
+# Records: the fields of a row, each readable without the others. Layout: docs/formats.md.
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
@@ -7,7 +7,7 @@ from ..storage.platform cimport get_u16, get_u32
 from ..storage.status cimport CORRUPTION, NO_OFFSET, fail
 from .scalars cimport Buffer
 
-cdef enum FieldState:                # what stands at a place of a record or key
+cdef enum FieldState:                # of a field of a record or key
     FIELD_NULL = 0
     FIELD_VALUE = 1
     FIELD_MISSING = 2                # the record was written before the column was added
@@ -19,7 +19,7 @@ cdef enum:
     RECORD_COUNT_SHIFT = 3
     RECORD_LONG_COUNT = 31           # the count is in the next two bytes
 
-# A record taken apart; borrows its bytes.
+# A parsed record; it borrows its bytes.
 cdef struct Record:
     uint32_t count
     int width
@@ -86,7 +86,7 @@ cdef struct ValueBytes:              # a value as a record holds it
     const char *data                 # NULL: it is NULL
     size_t size
 
-# The bytes of the first `count` values of a row, put into `bytes`, which is emptied and has some storage.
+# Encodes the first `count` values of a row into `bytes`, which is emptied first and must have storage.
 cdef int row_values(const uint8_t *kinds, tuple row, uint32_t count, ValueBytes *out, Buffer *bytes) except -1
 # Appends the record of `count` fields; a status.
 cdef int record_put(const ValueBytes *fields, uint32_t count, Buffer *out) noexcept nogil
@@ -101,4 +101,4 @@ cdef class RecordCodec:
     cdef uint8_t *kind_array         # [count]; constant after construction
     # Appends the record of as many values as there are kinds, a list or tuple.
     cdef int append(self, object values, Buffer *out) except -1
-    cdef int open(self, const Input *given, Record *record) except -1
+    cdef int open(self, const Input *source, Record *record) except -1

@@ -1,4 +1,4 @@
-"""Records: the fields of a row, each found without the others."""
+"""Records: the fields of a row, each readable without the others."""
 from collections.abc import Sequence
 from typing import Self
 

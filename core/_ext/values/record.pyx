@@ -1,6 +1,6 @@
-"""Records: the fields of a row, each found without the others.
+"""Records: the fields of a row, each readable without the others.
 
-    count and flags | bitmap of NULLs, if any | ends of the fields but the last | values, one behind the other
+    count and flags | bitmap of NULLs, if any | ends of the fields but the last | values, back to back
 
 Ends are 1, 2 or 4 bytes wide, so a record of short fields spends a byte on each. A record may have fewer fields than
 its table has columns now: those were added later, and readers are told so.
@@ -45,7 +45,7 @@ cdef object value_to_python(int kind, const char *p, size_t size):
     if value is None:
         value = json_null()
     if kind == VALUE_ARRAY and not isinstance(value, list):
-        raise_status(fail(CORRUPTION, "an array is another value", NULL, <uint64_t> NO_OFFSET))
+        raise_status(fail(CORRUPTION, "an array column holds another kind of value", NULL, <uint64_t> NO_OFFSET))
     return value
 
 
@@ -60,7 +60,7 @@ cdef int row_values(const uint8_t *kinds, tuple row, uint32_t count, ValueBytes 
         if value is not None:
             value_append(kinds[i], value, bytes)
         out[i].data, out[i].size = NULL if value is None else bytes.data, bytes.size - start
-    p = bytes.data                                          # where they are after the last has come
+    p = bytes.data                                          # the buffer may have moved while it grew
     for i in range(count):
         if out[i].data != NULL:
             out[i].data = p
@@ -138,7 +138,7 @@ cdef class RecordCodec:
             raise MemoryError()
         for i in range(self.count):
             if not VALUE_BOOL <= self.kinds[i] <= VALUE_ANY:
-                raise ValueError(f"no kind of a stored value: {self.kinds[i]}")
+                raise ValueError(f"not a kind of stored value: {self.kinds[i]}")
             self.kind_array[i] = self.kinds[i]
 
     def __dealloc__(self):
@@ -178,7 +178,7 @@ cdef class RecordCodec:
 
     def decode(self, data, defaults=None):
         """All values. Fields the record was written without come from `defaults` (as many as kinds), or are None."""
-        cdef Input given
+        cdef Input source
         cdef Record record
         cdef const char *p
         cdef size_t size
@@ -188,9 +188,9 @@ cdef class RecordCodec:
         cdef object value
         if defaults is not None and len(defaults) != self.count:
             raise ValueError(f"{len(defaults)} defaults for a record of {self.count} fields")
-        input_open(&given, data, "a record")
+        input_open(&source, data, "a record")
         try:
-            self.open(&given, &record)
+            self.open(&source, &record)
             row = PyTuple_New(self.count)
             for i in range(self.count):
                 state = record_get(&record, i, &p, &size)
@@ -206,41 +206,41 @@ cdef class RecordCodec:
                 PyTuple_SET_ITEM(row, i, value)
             return row
         finally:
-            input_close(&given)
+            input_close(&source)
 
-    cdef int open(self, const Input *given, Record *record) except -1:
-        checked(record_open(given.data, given.size, record))
+    cdef int open(self, const Input *source, Record *record) except -1:
+        checked(record_open(source.data, source.size, record))
         if record.count > self.count:
             checked(fail(CORRUPTION, "a record has more fields than its table", NULL, <uint64_t> NO_OFFSET))
         return 0
 
     def field(self, data, uint32_t index, missing=None):
         """One value; `missing` where the record was written without it."""
-        cdef Input given
+        cdef Input source
         cdef Record record
         cdef const char *p
         cdef size_t size
         cdef int state
         if index >= self.count:
             raise IndexError(f"field {index} of a record of {self.count}")
-        input_open(&given, data, "a record")
+        input_open(&source, data, "a record")
         try:
-            self.open(&given, &record)
+            self.open(&source, &record)
             state = record_get(&record, index, &p, &size)
             checked(state)
             if state == FIELD_VALUE:
                 return value_to_python(self.kind_array[index], p, size)
             return None if state == FIELD_NULL else missing
         finally:
-            input_close(&given)
+            input_close(&source)
 
     def field_count(self, data):
         """How many fields the record was written with."""
-        cdef Input given
+        cdef Input source
         cdef Record record
-        input_open(&given, data, "a record")
+        input_open(&source, data, "a record")
         try:
-            self.open(&given, &record)
+            self.open(&source, &record)
             return record.count
         finally:
-            input_close(&given)
+            input_close(&source)

@@ -35,8 +35,8 @@ cdef enum ValueKind:
     VALUE_BINARY = 21
     VALUE_CODE = 22
 
-# Whether a document's first byte begins a value that is no container. Containers have kind and width in theirs
-# (document.pxd), which leaves 16 to 28 free for scalars.
+# Whether a document's first byte begins a scalar. A container's has its kind and width (document.pxd), which leaves 16
+# to 28 free for scalars.
 cdef inline bint is_scalar(int first) noexcept nogil:
     return first <= VALUE_UUID or VALUE_OBJECT_ID <= first <= VALUE_CODE
 
@@ -86,7 +86,7 @@ cdef inline void buffer_free(Buffer *buffer) noexcept nogil:
         free(buffer.data)
     buffer.data, buffer.size, buffer.capacity, buffer.is_borrowed = NULL, 0, 0, True
 
-# Room for so many bytes more; 0 or NO_MEMORY.
+# Makes room for `extra` more bytes; 0 or NO_MEMORY.
 cdef inline int buffer_reserve(Buffer *buffer, size_t extra) noexcept nogil:
     if buffer.capacity - buffer.size >= extra:
         return 0
@@ -115,7 +115,7 @@ cdef inline int int_size(int64_t value) noexcept nogil:
         return 0
     return 8 - (leading_zeros(<uint64_t> (value ^ (value >> 63)) | 1) - 1) // 8
 
-# Room for 8 bytes is needed; the size used.
+# Needs room for 8 bytes; returns the size used.
 cdef inline int int_put(char *p, int64_t value) noexcept nogil:
     put_u64(p, <uint64_t> value)
     return int_size(value)
@@ -159,13 +159,13 @@ cdef inline bint fits_32(int64_t value) noexcept nogil:
 
 # Zigzag varints: 7 bits a byte, lowest first.
 cdef int varint_append(Buffer *out, int64_t value) noexcept nogil
-# The byte behind it, or NULL.
+# Returns the position after it, or NULL.
 cdef const char *varint_read(const char *p, const char *end, int64_t *out) noexcept nogil
 
 cdef struct Span:                    # an interval
     int64_t months                   # 32 bits
     int64_t days                     # 32 bits
-    int64_t microseconds             # 64 bits, but the smallest
+    int64_t microseconds             # 64 bits, except INT64_MIN
 
 cdef int span_append(Buffer *out, const Span *span) noexcept nogil
 cdef int span_get(const char *p, size_t size, Span *out) noexcept nogil
@@ -179,7 +179,7 @@ cdef struct Number:                  # a decimal: digits * 10 ** exponent
 cdef int number_get(const char *p, size_t size, Number *out, Buffer *digits) noexcept nogil
 # The reverse; `digits` as ASCII, zeros in front are fine.
 cdef int number_append(Buffer *out, const Number *number, const char *digits) noexcept nogil
-# Appends the decimal that a text of float or Decimal shows; INVALID when it is none that can be stored.
+# Parses the text of a float or Decimal and appends it as a decimal; INVALID if it cannot be stored.
 cdef int number_parse(const char *text, size_t size, Buffer *out) noexcept nogil
 # Writes a decimal so that decimal.Decimal and JSON read the same number with the same scale.
 cdef int number_text(const char *p, size_t size, Buffer *out) noexcept nogil

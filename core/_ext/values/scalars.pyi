@@ -1,1 +1,1 @@
-"""Values that are no containers, as bytes: the one form all codecs of rows share. For other extensions only."""
+"""Scalar values as bytes: the one form that all codecs of rows share. For other extensions only."""

@@ -1,4 +1,4 @@
-"""Values that are no containers, as bytes: the one form all codecs of rows share.
+"""Scalar values as bytes: the one form that all codecs of rows share.
 
     kind               bytes
     bool, int          the integer, as few bytes as hold it; none for zero
@@ -17,8 +17,8 @@
     binary             its subtype as one byte, then the bytes
     code               as text
 
-core/_ext/values/objects.pyx turns them into Python objects. How long a value is, its surroundings say. What is read was
-written by someone else: every length and range is checked, and damage is a status, never a wild read.
+core/_ext/values/objects.pyx turns them into Python objects. A value's length is stored by its container. Input is not
+trusted: every length and range is checked, and damage gives a status, never an out-of-bounds read.
 """
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -30,7 +30,7 @@ from ..storage.platform cimport get_u64, put_u32, put_u64
 from ..storage.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, fail
 
 cdef enum:
-    SMALL_DIGITS = 18                # so many fit 64 bits
+    SMALL_DIGITS = 18                # always fit 64 bits
     STACK_DIGITS = 128
 
 
@@ -191,7 +191,7 @@ cdef int number_get(const char *p, size_t size, Number *out, Buffer *digits) noe
         digits.data[digits.size + 1] = <char> (48 + <uint8_t> p[0] % 10)
         digits.size += 2
         p += 1
-    if digits.data[0] == 48:                                # made even
+    if digits.data[0] == 48:                                # padding to an even count
         digits.size -= 1
         memmove(digits.data, digits.data + 1, digits.size)
     out.digit_count = digits.size
@@ -408,7 +408,7 @@ cdef int moment_get(int kind, const char *p, size_t size, int64_t *out) noexcept
 
 
 cdef int clock_text(int64_t microseconds, Buffer *out) noexcept nogil:
-    """hh:mm:ss and as many decimals as count; more than 24 hours are fine."""
+    """hh:mm:ss, with a fraction that has no trailing zeros; more than 24 hours are fine."""
     cdef char text[48]
     cdef int64_t seconds = microseconds // 1000000
     cdef int fraction = <int> (microseconds % 1000000)

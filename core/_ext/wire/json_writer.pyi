@@ -1,4 +1,4 @@
-"""Rows written as JSON by a shape that is made once."""
+"""Writes rows as JSON, following a shape that is built once."""
 from collections.abc import Callable, Iterable
 from typing import Any, Final
 
@@ -12,39 +12,39 @@ QUOTED: Final[int]                       # a string with the text that `function
 WRITTEN: Final[int]                      # the JSON text that `function` gives
 
 class NotFinite(ValueError):
-    """NaN and infinity are no numbers of JSON."""
+    """JSON has no NaN and no infinity."""
 
 class NullValue(ValueError):
-    """A None where null may not stand."""
+    """A None where null is not allowed."""
 
-class Shape:
+class JsonShape:
     """How a value that is not None is written."""
 
-class ValueShape(Shape):
+class ValueShape(JsonShape):
     """One value; `form` is one of the constants above."""
 
     def __init__(self, form: int, function: Callable[[Any], str] | None = None) -> None: ...
 
-class ConstantShape(Shape):
+class ConstantShape(JsonShape):
     """The same JSON text for any value."""
 
     def __init__(self, text: str) -> None: ...
 
-class ConvertedShape(Shape):
-    """What `function` makes of the value, written as `shape`; an exception is the error of this place."""
+class ConvertedShape(JsonShape):
+    """Writes the result of `function` as `shape`; an exception becomes the error at this path."""
 
-    def __init__(self, function: Callable[[Any], Any], shape: Shape, is_nullable: bool) -> None: ...
+    def __init__(self, function: Callable[[Any], Any], shape: JsonShape, is_nullable: bool) -> None: ...
 
-class ObjectShape(Shape):
-    """A row as an object. `members`: (name, place of the value in the row, or -1 for the row itself; a place that is
-    None where the member is null, or -1; its shape; whether it may be null)."""
+class ObjectShape(JsonShape):
+    """A row as an object. `members`: (name; the value's position in the row, or -1 for the row itself; a position whose
+    None makes the member null, or -1; its shape; whether it may be null)."""
 
-    def __init__(self, members: Iterable[tuple[str, int, int, Shape, bool]]) -> None: ...
+    def __init__(self, members: Iterable[tuple[str, int, int, JsonShape, bool]]) -> None: ...
 
-class ListShape(Shape):
+class ListShape(JsonShape):
     """The elements of a list."""
 
-    def __init__(self, element: Shape, is_nullable: bool) -> None: ...
+    def __init__(self, element: JsonShape, is_nullable: bool) -> None: ...
 
-def write(shape: Shape, value: Any) -> tuple[bytes, list[tuple[list[str | int], Exception]]]:
+def write(shape: JsonShape, value: Any) -> tuple[bytes, list[tuple[list[str | int], Exception]]]:
     """(JSON text, errors): each is (path, exception). A None, or a value whose error reaches the top, is null."""

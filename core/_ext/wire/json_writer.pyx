@@ -1,12 +1,12 @@
-"""Rows written as JSON by a shape that is made once: no dictionary, list or text of Python stands between.
+"""Writes rows as JSON, following a shape that is built once, without intermediate Python objects.
 
     ObjectShape                       {"number": 15, "airline": {"name": "United"}, "legs": [{"miles": 719}]}
-      number    place 0, INTEGER
-      airline   the row itself, null where place 3 is None -> ObjectShape
-      legs      place 5 -> ListShape of ObjectShape: a list of rows
+      number    position 0, INTEGER
+      airline   the row itself, null where position 3 is None -> ObjectShape
+      legs      position 5 -> ListShape of ObjectShape: a list of rows
 
-A value that has no text in JSON, or is None where null may not stand, is an error with its path. As GraphQL has it, the
-nearest field around it that may be null becomes null, and all else stays.
+A value that JSON cannot express, or a None where null is not allowed, is an error with its path. As in GraphQL, the
+nearest enclosing nullable field becomes null, and the rest is kept.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.list cimport PyList_GET_ITEM, PyList_GET_SIZE
@@ -59,11 +59,11 @@ cdef inline int checked(int status) except -1:
 
 
 class NotFinite(ValueError):
-    """NaN and infinity are no numbers of JSON."""
+    """JSON has no NaN and no infinity."""
 
 
 class NullValue(ValueError):
-    """A None where null may not stand."""
+    """A None where null is not allowed."""
 
 
 cdef class _Output:
@@ -77,10 +77,10 @@ cdef class _Output:
         buffer_free(&self.buffer)
 
 
-cdef class Shape:
+cdef class JsonShape:
     """How a value that is not None is written."""
 
-    # 1: it is written; 0: the place is to be null, and why stands in output.errors.
+    # 1: it is written; 0: it must become null, and output.errors has the reason.
     cdef int put(self, object value, _Output output) except -1:
         raise NotImplementedError
 
@@ -126,8 +126,8 @@ cdef int put_integer(object value, Buffer *out) except -1:
 
 
 cdef int put_float(double value, Buffer *out) except -1:
-    """As repr() shows it. Most numbers have few digits: those are found many times faster than the shortest text of any
-    number."""
+    """As repr() shows it. Most numbers have few digits, and formatting those is many times faster than the general
+    shortest-text algorithm."""
     cdef char *text
     cdef int64_t scaled
     cdef int digits = FRACTION_DIGITS, i
@@ -135,7 +135,7 @@ cdef int put_float(double value, Buffer *out) except -1:
         raise NotFinite("a number that is not finite")
     if SMALL_FRACTION <= value <= LARGE_FRACTION or -LARGE_FRACTION <= value <= -SMALL_FRACTION:
         scaled = llround(value * FRACTION_SCALE)
-        if <double> scaled / FRACTION_SCALE == value:        # at most 15 digits: no other text so short means the same
+        if <double> scaled / FRACTION_SCALE == value:        # at most 15 digits, so this text is unique
             if scaled < 0:
                 checked(buffer_byte(out, 45))
                 scaled = -scaled
@@ -158,7 +158,7 @@ cdef int put_float(double value, Buffer *out) except -1:
         PyMem_Free(text)
 
 
-cdef class ValueShape(Shape):
+cdef class ValueShape(JsonShape):
     """One value; `form` is one of the constants above."""
 
     cdef int form
@@ -192,14 +192,14 @@ cdef class ValueShape(Shape):
             checked(buffer_byte(out, 34))
             put_integer(value, out)
             return checked(buffer_byte(out, 34))
-        made = self.function(value)
+        converted = self.function(value)
         if self.form == FORM_QUOTED:
-            return put_text(made, out)
-        text = (<str?> made).encode()
+            return put_text(converted, out)
+        text = (<str?> converted).encode()
         return checked(buffer_append(out, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)))
 
 
-cdef class ConstantShape(Shape):
+cdef class ConstantShape(JsonShape):
     """The same JSON text for any value."""
 
     cdef bytes text
@@ -212,25 +212,25 @@ cdef class ConstantShape(Shape):
         return 1
 
 
-cdef class ConvertedShape(Shape):
-    """What `function` makes of the value, written as `shape`; an exception is the error of this place."""
+cdef class ConvertedShape(JsonShape):
+    """Writes the result of `function` as `shape`; an exception becomes the error at this path."""
 
     cdef object function
-    cdef Shape shape
-    cdef bint is_nullable            # what the function gives
+    cdef JsonShape shape
+    cdef bint is_nullable            # the function's result
 
-    def __init__(self, function not None, Shape shape not None, bint is_nullable):
+    def __init__(self, function not None, JsonShape shape not None, bint is_nullable):
         self.function, self.shape, self.is_nullable = function, shape, is_nullable
 
     cdef int put(self, object value, _Output output) except -1:
-        cdef object made
+        cdef object converted
         try:
-            made = self.function(value)
+            converted = self.function(value)
         except Exception as error:
             output.errors.append(([], error))
             return 0
-        if made is not None:
-            return self.shape.put(made, output)
+        if converted is not None:
+            return self.shape.put(converted, output)
         if not self.is_nullable:
             output.errors.append(([], NullValue("null where the type has none")))
             return 0
@@ -238,8 +238,8 @@ cdef class ConvertedShape(Shape):
         return 1
 
 
-cdef int put_or_null(Shape shape, object value, bint is_nullable, object step, _Output output) except -1:
-    """The value of a member or an element; `step` is what errors in it have in their path."""
+cdef int put_or_null(JsonShape shape, object value, bint is_nullable, object step, _Output output) except -1:
+    """Writes a member or an element. `step` is added to the paths of errors inside it."""
     cdef Py_ssize_t before = PyList_GET_SIZE(output.errors), i
     cdef size_t size = output.buffer.size
     cdef int is_put = 0
@@ -260,22 +260,22 @@ cdef int put_or_null(Shape shape, object value, bint is_nullable, object step, _
     return 1
 
 
-cdef class ObjectShape(Shape):
-    """A row as an object. `members`: (name, place of the value in the row, or -1 for the row itself; a place that is
-    None where the member is null, or -1; its shape; whether it may be null)."""
+cdef class ObjectShape(JsonShape):
+    """A row as an object. `members`: (name; the value's position in the row, or -1 for the row itself; a position whose
+    None makes the member null, or -1; its shape; whether it may be null)."""
 
     cdef tuple names                 # as they stand in paths
-    cdef tuple keys                  # ... and in the text, with the comma before and the colon behind
-    cdef tuple places
+    cdef tuple keys                  # ... and in the text, with the comma before and the colon after
+    cdef tuple positions
     cdef tuple presences
     cdef tuple shapes
     cdef tuple are_nullable
 
     def __init__(self, members):
         cdef _Output output = _Output()
-        given = list(members)
+        items = list(members)
         keys = []
-        self.names = tuple([<str?> item[0] for item in given])
+        self.names = tuple([<str?> item[0] for item in items])
         for name in self.names:
             output.buffer.size = 0
             buffer_byte(&output.buffer, 44 if keys else 123)
@@ -283,28 +283,28 @@ cdef class ObjectShape(Shape):
             checked(buffer_byte(&output.buffer, 58))
             keys.append(PyBytes_FromStringAndSize(output.buffer.data, output.buffer.size))
         self.keys = tuple(keys)
-        self.places = tuple([int(item[1]) for item in given])
-        self.presences = tuple([int(item[2]) for item in given])
-        self.shapes = tuple([<Shape?> item[3] for item in given])
-        self.are_nullable = tuple([bool(item[4]) for item in given])
+        self.positions = tuple([int(item[1]) for item in items])
+        self.presences = tuple([int(item[2]) for item in items])
+        self.shapes = tuple([<JsonShape?> item[3] for item in items])
+        self.are_nullable = tuple([bool(item[4]) for item in items])
 
     cdef int put(self, object value, _Output output) except -1:
         cdef tuple row = <tuple?> value
-        cdef Py_ssize_t i, place, presence, width = PyTuple_GET_SIZE(row)
+        cdef Py_ssize_t i, position, presence, width = PyTuple_GET_SIZE(row)
         cdef object key, item
         if PyTuple_GET_SIZE(self.keys) == 0:
             checked(buffer_byte(&output.buffer, 123))
         for i in range(PyTuple_GET_SIZE(self.keys)):
             key = <object> PyTuple_GET_ITEM(self.keys, i)
             checked(buffer_append(&output.buffer, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key)))
-            place = <Py_ssize_t> <object> PyTuple_GET_ITEM(self.places, i)
+            position = <Py_ssize_t> <object> PyTuple_GET_ITEM(self.positions, i)
             presence = <Py_ssize_t> <object> PyTuple_GET_ITEM(self.presences, i)
-            if place >= width or presence >= width:
-                raise ValueError(f"a row of {width} values has no place {max(place, presence)}")
-            item = row if place == WHOLE_ROW else <object> PyTuple_GET_ITEM(row, place)
+            if position >= width or presence >= width:
+                raise ValueError(f"a row of {width} values has no position {max(position, presence)}")
+            item = row if position == WHOLE_ROW else <object> PyTuple_GET_ITEM(row, position)
             if presence != WHOLE_ROW and <object> PyTuple_GET_ITEM(row, presence) is None:
                 item = None
-            if put_or_null(<Shape> PyTuple_GET_ITEM(self.shapes, i), item,
+            if put_or_null(<JsonShape> PyTuple_GET_ITEM(self.shapes, i), item,
                            <object> PyTuple_GET_ITEM(self.are_nullable, i) is True,
                            <object> PyTuple_GET_ITEM(self.names, i), output) == 0:
                 return 0
@@ -312,13 +312,13 @@ cdef class ObjectShape(Shape):
         return 1
 
 
-cdef class ListShape(Shape):
+cdef class ListShape(JsonShape):
     """The elements of a list."""
 
-    cdef Shape element
+    cdef JsonShape element
     cdef bint is_nullable            # an element
 
-    def __init__(self, Shape element not None, bint is_nullable):
+    def __init__(self, JsonShape element not None, bint is_nullable):
         self.element, self.is_nullable = element, is_nullable
 
     cdef int put(self, object value, _Output output) except -1:
@@ -334,7 +334,7 @@ cdef class ListShape(Shape):
         return 1
 
 
-def write(Shape shape not None, value):
+def write(JsonShape shape not None, value):
     """(JSON text, errors): each is (path, exception). A None, or a value whose error reaches the top, is null."""
     cdef _Output output = _Output()
     output.errors = []

@@ -17,4 +17,4 @@ class Codec:
     def pack(self, value: Any) -> bytes:
         """TypeError, ValueError: it cannot be written."""
     def unpack(self, data: bytes | bytearray | memoryview) -> Any:
-        """Of bytes or a buffer. CorruptionError: this is no value, or more than one."""
+        """From bytes or a buffer. CorruptionError: the data is not exactly one value."""

@@ -1,6 +1,6 @@
 """MessagePack: values as bytes and back.
 
-Whatever a message claims, it gets no more memory than its own bytes account for.
+Decoding never allocates more than the message's actual bytes account for, whatever lengths it claims.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.buffer cimport PyBUF_SIMPLE, PyBuffer_Release, PyObject_GetBuffer
@@ -21,8 +21,8 @@ cdef extern from "Python.h":
     unsigned long long PyLong_AsUnsignedLongLong(object value) except? 0xFFFFFFFFFFFFFFFF
 
 cdef enum:
-    DEPTH_MAX = 500                  # of lists and maps in each other
-    MADE_AT_ONCE = 64                # places; a longer list grows as its items come
+    DEPTH_MAX = 500                  # of nested lists and maps
+    PREALLOCATED_ITEMS = 64          # a longer list grows as its items are read
     HEAD_BYTES = 9                   # the longest head, or number
     STACK_BYTES = 1024
 
@@ -48,7 +48,7 @@ cdef int damaged(const char *what) except -1:
 # -------------------------------------------------------------------- writing
 
 cdef inline int put_head(Buffer *out, int first, uint64_t number, int size) except -1:
-    """A byte, and a number in so many more, big-endian."""
+    """A byte, then a number in `size` bytes, big-endian."""
     cdef char *p
     cdef int i
     checked(buffer_reserve(out, HEAD_BYTES))
@@ -62,7 +62,8 @@ cdef inline int put_head(Buffer *out, int first, uint64_t number, int size) exce
 
 
 cdef inline int put_size(Buffer *out, size_t size, int of_8, int of_16) except -1:
-    """`of_8`, `of_16`: the first byte where the size has as many bits, 0 for none; that of 32 is behind the second."""
+    """`of_8`, `of_16`: the first byte for a size of 8 or 16 bits (0: there is no such form); for 32 it is `of_16` +
+    1."""
     if of_8 and size < 1 << 8:
         return put_head(out, of_8, size, 1)
     if size < 1 << 16:
@@ -123,7 +124,7 @@ cdef class Codec:
             buffer_free(&out)
 
     def unpack(self, data):
-        """Of bytes or a buffer. CorruptionError: this is no value, or more than one."""
+        """From bytes or a buffer. CorruptionError: the data is not exactly one value."""
         cdef Py_buffer view
         cdef const char *p
         PyObject_GetBuffer(data, &view, PyBUF_SIMPLE)
@@ -131,7 +132,7 @@ cdef class Codec:
             p = <const char *> view.buf
             value = self.take(&p, <const char *> view.buf + view.len, 0)
             if p != <const char *> view.buf + view.len:
-                damaged("a message has something behind its end")
+                damaged("a message has data after its end")
             return value
         finally:
             PyBuffer_Release(&view)
@@ -170,7 +171,7 @@ cdef class Codec:
             memcpy(&bits, &real, 8)
             return put_head(out, 0xCB, bits, 8)
         elif depth == DEPTH_MAX:
-            raise ValueError(f"lists and maps in each other, deeper than {DEPTH_MAX}, cannot be sent")
+            raise ValueError(f"lists and maps nested more than {DEPTH_MAX} deep cannot be sent")
         elif kind is list:
             put_list(out, len(<list> value))
             for item in <list> value:
@@ -260,7 +261,7 @@ cdef class Codec:
         cdef list items
         cdef uint64_t i
         go_deeper(p, end, count, depth)
-        if count > MADE_AT_ONCE:
+        if count > PREALLOCATED_ITEMS:
             items = []
             for i in range(count):
                 items.append(self.take(p, end, depth + 1))
@@ -276,9 +277,9 @@ cdef class Codec:
         cdef Py_ssize_t count = take_list(p, end), i
         cdef tuple row
         if count < 0:
-            damaged("a row is no list")
+            damaged("a row is not a list")
         go_deeper(p, end, count, depth)
-        if count > MADE_AT_ONCE:
+        if count > PREALLOCATED_ITEMS:
             return tuple(self.take_items(p, end, count, depth))
         row = PyTuple_New(count)
         for i in range(count):
@@ -319,10 +320,10 @@ cdef class Codec:
 
 
 cdef inline int go_deeper(const char **p, const char *end, uint64_t count, int depth) except -1:
-    """Into a list or map: each item has a byte at least."""
+    """Checks before entering a list or map: each item takes at least a byte."""
     if count > <uint64_t> (end - p[0]):
         return damaged("a message ends too early")
-    return damaged("a message has lists and maps too deep in each other") if depth >= DEPTH_MAX else 0
+    return damaged("a message has lists and maps nested too deeply") if depth >= DEPTH_MAX else 0
 
 
 cdef inline uint64_t take_number(const char **p, const char *end, int size) except? 0xFFFFFFFFFFFFFFFF:

@@ -1,4 +1,4 @@
-# What a connection of a server can be answered at once.
+# The calls of a server's connection that can be answered at once.
 from ..values.scalars cimport Buffer
 from .messagepack cimport Codec
 from .zmtp cimport Frame, Frames
@@ -20,7 +20,7 @@ cdef class QuickAnswers:
     cdef public bint is_inside
     cdef public int state
     cdef public dict calls
-    cdef public object strict_ts     # of a node: 0 when what it has may be old; None: it is no node
+    cdef public object strict_ts     # of a cluster node: returns 0 when its data may be stale; None: not a node
     cdef bint is_free(self) except -1
     cdef int send(self, const char *data, size_t size) except -1
     cdef bint answer(self, const Frame *frame, Buffer *out) except -1

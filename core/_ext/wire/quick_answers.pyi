@@ -1,4 +1,4 @@
-"""Calls of statements that a server knows, from frame to frame."""
+"""The server's fast path: answers calls of known statements, from frame to frame."""
 from collections.abc import Callable, Sized
 from threading import Lock
 from typing import Any, Protocol, TypeAlias
@@ -12,20 +12,21 @@ class _Gate(Protocol):
     generation: int
 
 class QuickAnswers:
-    """Of one connection.
+    """The fast path of one connection.
 
-    is_ready    the statements mean what they meant when they were learned, and nothing else runs
-    is_busy     a call runs that is not answered here
-    is_inside   it is in a transaction
-    state       the session's
-    is_sealed   it is encrypted: others read and write the socket
-    calls       others that take no time, by their names
-    strict_ts   of a node of a cluster: 0 as long as what it has may be old
-    welcomed    `generation` of the gate when it was looked whether the client may be here
-    handle      of the socket; -1 when it is closed
+    is_ready    the learned statements are still valid, and nothing else is running
+    is_busy     a call is running that is not answered here
+    is_inside   the session is in a transaction
+    state       the session's state
+    is_sealed   the connection is encrypted, so other code reads and writes the socket
+    calls       other calls that return at once, by name
+    strict_ts   of a cluster node: returns 0 while its data may be stale
+    welcomed    the gate's `generation` when the client's access was last checked
+    handle      the socket's descriptor; -1 when it is closed
 
-    A call takes its number and its arguments, and gives what the answer has behind the number; None when it is for the
-    usual way, and nothing has happened; True when it will see to the answer, and the connection `is_busy` until then.
+    A call takes its number and its arguments, and returns the items of the answer after the number. It returns None if
+    it did nothing and the general path must run, or True if it will send the answer later; the connection `is_busy`
+    until then.
     """
 
     is_ready: bool
@@ -39,24 +40,24 @@ class QuickAnswers:
     strict_ts: Callable[[], int] | None
     def __init__(self, frames: Frames, codec: Codec, handle: int, mutex: Lock, unsent: bytearray, waiting: Sized,
                  put: Callable[[bytes], object], gate: _Gate) -> None:
-        """`mutex` guards the rest: what the client has not taken yet, the calls that wait, and how to send something
-        when it has taken that."""
+        """`mutex` guards the other arguments: the bytes not yet sent, the calls that wait, and the function that queues
+        more bytes."""
     @property
     def may_answer(self) -> bool:
-        """Under the mutex: whether the next call may be answered here, if it is known. Not to who does not read."""
+        """Under the mutex: whether the next call may be answered here, if it is known. False while output is unsent."""
     def learn(self, number: int, classes: tuple[type, ...] | None, read: Callable[..., Any] | None, version: bytes,
               tag: str, other: _Call) -> None:
-        """A statement, for parameters of these classes; None: of any. `read`: of one that reads, outside of
-        transactions; it takes (None, parameters, version), and gives a list of rows, or anything else when it cannot.
-        `other`: a call for all else."""
+        """Registers a statement for parameters of these classes (None: any). `read` runs a query outside of
+        transactions: it takes (None, parameters, version) and returns a list of rows, or anything else if it cannot.
+        `other`: the call for all other cases."""
     def forget(self) -> None:
-        """All statements."""
+        """Forgets all statements."""
     def serve(self) -> int | None:
-        """Reads what has come, and answers. None: all of it; else the number of bytes received, and the frames have
-        what is left for the general path. 0: the client is gone; -1: nothing was read, as all is for the general path.
-        OSError; CorruptionError, LimitExceeded."""
+        """Reads what has arrived, and answers. None: everything was answered. Otherwise the number of bytes received,
+        and the frames hold the rest for the general path. 0: the client is gone; -1: nothing was read, because
+        everything needs the general path. OSError; CorruptionError, LimitExceeded."""
     def finish(self, message: bytes) -> bool:
-        """From any thread: sends the answer to a call that is busy. False: the general path is to do it."""
+        """From any thread: sends the answer to the running call. False: the general path must send it."""
     def answered(self, message: bytes) -> bytes | None:
-        """The message that answers this one, where others read and write the socket; empty: it comes later. None: this
-        one is for the general path."""
+        """The answer to a message, when other code owns the socket. Empty: it comes later. None: the message needs the
+        general path."""

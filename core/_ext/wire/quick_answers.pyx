@@ -2,8 +2,8 @@
 
     [7, "run", 3, [5]]  ->  statement 3, its parameters  ->  a read by key  ->  [7, "rows", nil, nil, [["cup"]], ...]
 
-One call of Python's reads the socket, answers all that has come, and writes the socket. Whatever is not as plain as
-this, errors included, is left where it is for the usual way (phantomdb/server/node/peer.py).
+One call from Python reads the socket, answers all that has arrived, and writes the socket. Everything more complex,
+errors included, is left in the buffer for the general path (phantomdb/server/node/peer.py).
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport uint64_t
@@ -24,7 +24,7 @@ cdef enum:
     STACK_BYTES = 4096
     STATEMENTS_MAX = 2000
     CALL_BYTES_MAX = 1 << 16
-    ANSWERS_BYTES = 1 << 20          # at a time; who asks for more in one go is answered the usual way, as it reads
+    ANSWERS_BYTES = 1 << 20          # at a time; the rest takes the general path, at the client's pace
     CHANGE_BYTES_MAX = 4096          # large values are synced at once, and that takes time
     CALL_ITEMS = 4                   # number, "run", statement, parameters
     ANSWER_ITEMS = 11
@@ -104,16 +104,16 @@ cdef class QuickAnswers:
         return True
 
     cdef int send(self, const char *data, size_t size) except -1:
-        """It takes less time than to leave the GIL to others and get it back, and never waits."""
+        """Keeps the GIL: send() never blocks here, and is faster than releasing and retaking it."""
         cdef Py_ssize_t sent = send(self.handle, data, size, MSG_DONTWAIT | MSG_NOSIGNAL) if size else 0
-        if sent < 0:                                         # that the client is gone shows when it is read from
+        if sent < 0:                                         # the next read will notice if the client is gone
             sent = 0
         if <size_t> sent < size:
             self.put(PyBytes_FromStringAndSize(data + sent, size - sent))
         return 0
 
     def answered(self, bytes message not None):
-        """The message that answers this one; empty: it comes later. None: this one is for the usual way."""
+        """The answer to a message. Empty: it comes later. None: the message needs the general path."""
         cdef char storage[STACK_BYTES]
         cdef Buffer out
         cdef Frame frame
@@ -131,7 +131,7 @@ cdef class QuickAnswers:
             buffer_free(&out)
 
     cdef bint answer(self, const Frame *frame, Buffer *out) except -1:
-        """False: it is for the usual way, and `out` is as it was."""
+        """False: the call needs the general path, and `out` is unchanged."""
         cdef const char *p = frame.body
         cdef const char *end = frame.body + frame.size
         cdef size_t before = out.size
@@ -165,31 +165,31 @@ cdef class QuickAnswers:
             if type(rows) is not list:
                 return False
             self.write(number, <list> rows, statement.tag, out)
-        except Exception:                                    # the usual way meets it again, and tells of it
+        except Exception:                                    # the general path will meet it again and report it
             out.size = before
             return False
         return True
 
     cdef bint answer_by(self, object function, tuple arguments, Buffer *out) except -1:
-        """As answer(): with what the function gives behind the number, which is the first of its arguments; True when
-        it sees to the answer itself."""
-        cdef size_t place
+        """As answer(), with the result of `function`, whose first argument is the call's number. If that is True, the
+        function sends the answer itself."""
+        cdef size_t body_start
         try:
-            found = function(*arguments)
+            result = function(*arguments)
         except Exception:                                    # as above
             return False
-        if found is None or found is True:
-            return found is True
-        place = begin_message(out)
+        if result is None or result is True:
+            return result is True
+        body_start = begin_message(out)
         try:
-            self.codec.put([arguments[0], *found], out, 0)
-        except Exception:                                    # what was done is not to be done again
+            self.codec.put([arguments[0], *result], out, 0)
+        except Exception:                                    # the general path must not run the call again
             raise_status(fail(INVALID, "an answer has something that cannot be sent", NULL, <uint64_t> NO_OFFSET))
-        end_message(out, place)
+        end_message(out, body_start)
         return True
 
     cdef int write(self, object number, list rows, str tag, Buffer *out) except -1:
-        cdef size_t place = begin_message(out)
+        cdef size_t body_start = begin_message(out)
         put_list(out, ANSWER_ITEMS)
         self.codec.put(number, out, 1)
         checked(buffer_append(out, b"\xa4rows\xc0\xc0", 7))  # names and types: as before
@@ -199,5 +199,5 @@ cdef class QuickAnswers:
         checked(buffer_append(out, b"\xc0\x90", 2))          # nothing is left, no notices
         put_int(out, self.state)
         checked(buffer_append(out, b"\xc0", 1))
-        end_message(out, place)
+        end_message(out, body_start)
         return 0

@@ -1,4 +1,4 @@
-"""Changes that take no thread of their own: begun while frames are read, answered when the disk has them."""
+"""Changes that need no thread of their own: begun while frames are read, answered once they are on disk."""
 from typing import Any, TypeAlias
 
 from phantomdb.core._ext.storage.engine import Engine
@@ -9,21 +9,22 @@ from phantomdb.core._ext.wire.quick_answers import QuickAnswers
 _Begun: TypeAlias = tuple[tuple[int, int], tuple[QuickAnswers, Any, Any, bytes]]
 
 class QuickChanges:
-    """Of one connection. Whatever begins is added to `begun`, as ((index, end), (`answers`, `peer`, the call's number,
-    the message that answers it)); `answers` is busy until then.
+    """The changes of one connection. Each one that begins is added to `begun`, as ((index, end), (`answers`, `peer`,
+    the call's number, the message that answers it)); `answers` is busy until it is answered.
 
-    may_write    what the session may
+    may_write    whether the session is allowed to write
     """
 
     may_write: bool
     def __init__(self, engine: Engine, answers: QuickAnswers, codec: Codec, peer: object, begun: list[_Begun],
                  keys: int, receipts: int) -> None:
-        """`keys`, `receipts`: prefixes of the keyspaces where they are."""
-    def leave_receipts(self, identity: bytes, window: int, kept: dict[int, Any]) -> None:
-        """From now on each change does, for a session of this name. `kept`: what the next calls may find to be done."""
+        """`keys`, `receipts`: the prefixes of their keyspaces."""
+    def leave_receipts(self, identity: bytes, window: int, earlier_answers: dict[int, Any]) -> None:
+        """From now on each change leaves a receipt for the session `identity`. `earlier_answers`: by number, the calls
+        that have already run and may be retried."""
     def key_value(self, number: Any, method: str, key: bytes, value: bytes | None = None
                   ) -> tuple[str, bytes | None] | bool | None:
         """get, put and delete, as a call of QuickAnswers."""
     def begin(self, number: Any, transaction: TransactionCore, answer: list[Any]) -> bool | None:
-        """A call that is this transaction, and what it answers behind its number: as a call of QuickAnswers. None: the
-        transaction is rolled back."""
+        """Commits this transaction for a call, as a call of QuickAnswers; `answer`: the items after the call's number.
+        None: the transaction is rolled back."""

@@ -1,11 +1,11 @@
-"""Changes that take no thread of their own: begun while the frames of a connection are read, answered when the disk, or
-a majority of disks, has them.
+"""Changes that need no thread of their own: begun while a connection's frames are read, answered once they are on disk,
+or on a majority of disks.
 
     [7, "kv", "put", b"a", b"1"]  ->  one commit: a -> 1, and the receipt r|session -> [7, when, ["done", nil]]
                                       |
                                       '-- begun: ((index, end), (peer, 7, the answer))  ->  changes.py
 
-Whatever has to wait for others, or ends in an error, is left for the usual way: then nothing has happened.
+A change that would have to wait, or that fails, has no effect and is left for the general path.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t, uint64_t
@@ -24,7 +24,7 @@ from .zmtp cimport begin_message, end_message
 
 cdef enum:
     STACK_BYTES = 1024
-    KEPT_BYTES = 1 << 14             # of memory for what is written next
+    KEPT_BYTES = 1 << 14             # the largest payload buffer that is kept for reuse
     VALUE_BYTES_MAX = 2048           # a large one is synced by itself
     ANSWER_BYTES_MAX = 1 << 16       # of a receipt; a longer answer is not kept
 
@@ -44,7 +44,7 @@ cdef class QuickChanges:
     cdef uint8_t keys, receipts      # prefixes of keyspaces
     cdef public bint may_write
     cdef bytes identity              # of the session that leaves receipts; None: there is none
-    cdef dict kept
+    cdef dict earlier_answers
     cdef int window
     cdef Payload payload
 
@@ -56,8 +56,8 @@ cdef class QuickChanges:
     def __dealloc__(self):
         free(self.payload.data)
 
-    def leave_receipts(self, bytes identity not None, int window, dict kept not None):
-        self.identity, self.window, self.kept = identity, window, kept
+    def leave_receipts(self, bytes identity not None, int window, dict earlier_answers not None):
+        self.identity, self.window, self.earlier_answers = identity, window, earlier_answers
 
     def key_value(self, number, method, key, value=None):
         cdef bint is_put = method == "put"
@@ -66,7 +66,7 @@ cdef class QuickChanges:
         if (not self.may_write or self.answers.is_inside or type(number) is not int or type(key) is not bytes
                 or (type(value) is not bytes if is_put else method != "delete" or value is not None)
                 or (is_put and len(<bytes> value) > min(<size_t> VALUE_BYTES_MAX, self.engine.value_threshold))
-                or (self.identity is not None and number in self.kept)):
+                or (self.identity is not None and number in self.earlier_answers)):
             return None
         self.payload.size = 0
         payload_add(self.engine, &self.payload, self.keys, key, value)
@@ -76,7 +76,7 @@ cdef class QuickChanges:
         return self.commit(number)
 
     cdef object commit(self, object number):
-        """The payload."""
+        """Commits the payload."""
         cdef Validation validation
         cdef uint64_t index = 0, end_lsn = 0
         cdef int status
@@ -95,7 +95,7 @@ cdef class QuickChanges:
     def begin(self, number, TransactionCore transaction not None, list answer not None):
         cdef bytes data = self.packed(answer)
         if self.identity is not None:
-            if type(number) is not int or number in self.kept:
+            if type(number) is not int or number in self.earlier_answers:
                 transaction.rollback()
                 return None
             transaction.add_write(self.receipts, self.receipt_key(number), self.receipt(number, data))
@@ -145,16 +145,16 @@ cdef class QuickChanges:
         """[number, *answer], of an answer of fewer than 15 items; a frame, unless the connection is sealed."""
         cdef char storage[STACK_BYTES]
         cdef Buffer out
-        cdef size_t place = 0
+        cdef size_t body_start = 0
         buffer_init(&out, storage, STACK_BYTES)
         try:
             if not self.answers.is_sealed:
-                place = begin_message(&out)
+                body_start = begin_message(&out)
             put_list(&out, (<uint8_t> answer[0] & 15) + 1)
             self.codec.put(number, &out, 1)
             checked(buffer_append(&out, PyBytes_AS_STRING(answer) + 1, len(answer) - 1))
-            if place:
-                end_message(&out, place)
+            if body_start:
+                end_message(&out, body_start)
             return PyBytes_FromStringAndSize(out.data, out.size)
         finally:
             buffer_free(&out)

@@ -16,10 +16,10 @@ cdef struct Frame:
 
 cdef class Frames:
     cdef Buffer received
-    cdef size_t at                   # what is before has been taken
+    cdef size_t at                   # the bytes before it are consumed
     cdef public uint64_t limit       # bytes of a message
     cdef bint is_torn                # a part of a message was sent, and the rest will never be
-    cdef readonly bint is_unwritten  # the last message had something that cannot be written, and nothing was sent
+    cdef readonly bint is_unwritten  # the last message could not be encoded, so nothing was sent
     cdef public bytes answers
     cdef readonly object answered    # number of the last call whose answer was given
     # 1: the next whole frame; 0: it has not come yet.
@@ -29,9 +29,9 @@ cdef class Frames:
     cpdef receive(self, int handle, int timeout_ms=*)
     cdef int pong(self, const Frame *frame) except -1
     cdef int make_room(self, size_t size) except -1
-    cdef size_t wanted(self)
+    cdef size_t read_size(self)
     cdef list read_answer(self, const Frame *frame, object number, Codec codec)
 
-# Begins a message behind what `out` has; end_message() is to be given what this gives, and writes its head.
+# Begins a message at the end of `out`. Pass the result to end_message(), which writes the frame's header.
 cdef Py_ssize_t begin_message(Buffer *out) except -1
-cdef void end_message(Buffer *out, size_t place) noexcept
+cdef void end_message(Buffer *out, size_t body_start) noexcept

@@ -5,7 +5,7 @@ from typing import Any
 from phantomdb.core._ext.wire.messagepack import Codec
 
 class Frames:
-    """What a peer sends, in pieces of any size. `answers`: what it must be told, PONG for its PING."""
+    """Parses what a peer sends, in pieces of any size. `answers`: the PONGs to send for its PINGs."""
 
     answers: bytes
     answered: Any
@@ -14,9 +14,9 @@ class Frames:
     def __init__(self, limit: int) -> None: ...
     def __len__(self) -> int: ...
     def feed(self, data: bytes | bytearray | memoryview) -> None:
-        """What has been received."""
+        """Adds received bytes."""
     def take(self, size: int) -> bytes | None:
-        """So many bytes, which are no frame; None: they are not there yet."""
+        """`size` raw bytes, outside of any frame; None if they have not arrived yet."""
     def bodies(self) -> Iterator[tuple[bool, bytes]]:
         """(whether it is a command, body) of each whole frame. LimitExceeded; CorruptionError."""
     def send(self, handle: int, message: Any, codec: Codec, timeout_ms: int = -1) -> None:
@@ -24,7 +24,7 @@ class Frames:
     def found(self, number: int, codec: Codec) -> list[Any] | None:
         """The answer to the call `number`, as answer() gives it; None: it has not come."""
     def answer(self, handle: int, number: int, codec: Codec, timeout_ms: int = -1) -> list[Any]:
-        """Waits for the answer to the call `number`: a list; of "rows" the rows are tuples. OSError; CorruptionError,
-        LimitExceeded."""
+        """Waits for the answer to the call `number`: a list. In a "rows" answer the rows are tuples. OSError;
+        CorruptionError, LimitExceeded."""
     def receive(self, handle: int, timeout_ms: int = -1) -> None:
-        """Waits until more has come. OSError. What a signal's handler raises leaves nothing half read."""
+        """Waits for more bytes. OSError. An exception from a signal handler leaves nothing half read."""

@@ -1,7 +1,7 @@
 """ZeroMQ's wire protocol (ZMTP 3.1, RFC 37), as far as messages are concerned: flags, length, body.
 
-What goes before them, and commands, is in phantomdb/client/frames.py. For one thread at a time; a socket is waited for
-without the GIL.
+The greeting and the commands are in phantomdb/client/frames.py. For one thread at a time; waiting for a socket releases
+the GIL.
 """
 from cpython.buffer cimport PyBUF_SIMPLE, PyBuffer_Release, PyObject_GetBuffer
 from cpython.bytes cimport PyBytes_FromStringAndSize
@@ -37,7 +37,7 @@ cdef enum:
     SHORT_BODY_MAX = 255
     READ_BYTES = 1 << 12             # at least; more where the next message is larger
     READ_BYTES_MAX = 1 << 20
-    KEPT_BYTES = 1 << 18             # of a buffer that is empty
+    KEPT_BYTES = 1 << 18             # the largest buffer that is kept when it is empty
     STACK_BYTES = 1024
     PONG_CONTEXT_MAX = 16
 
@@ -66,13 +66,13 @@ cdef Py_ssize_t begin_message(Buffer *out) except -1:
     return out.size
 
 
-cdef void end_message(Buffer *out, size_t place) noexcept:
-    cdef size_t size = out.size - place, left = size
-    cdef char *head = out.data + place - HEAD_BYTES_MAX
+cdef void end_message(Buffer *out, size_t body_start) noexcept:
+    cdef size_t size = out.size - body_start, left = size
+    cdef char *head = out.data + body_start - HEAD_BYTES_MAX
     cdef int i
     if size <= SHORT_BODY_MAX:
         head[0], head[1] = 0, <char> size
-        memmove(head + 2, out.data + place, size)
+        memmove(head + 2, out.data + body_start, size)
         out.size -= HEAD_BYTES_MAX - 2
         return
     head[0] = FLAG_LONG
@@ -96,7 +96,7 @@ cdef int wait_for(int handle, short events, int timeout_ms) except -1:
 
 
 cdef class Frames:
-    """What a peer sends, in pieces of any size. `answers`: what it must be told, PONG for its PING."""
+    """Parses what a peer sends, in pieces of any size. `answers`: the PONGs to send for its PINGs."""
 
     def __cinit__(self, uint64_t limit):
         buffer_init(&self.received, NULL, 0)
@@ -109,7 +109,7 @@ cdef class Frames:
         return self.received.size - self.at
 
     def feed(self, data):
-        """What has been received."""
+        """Adds received bytes."""
         cdef Py_buffer view
         self.make_room(len(data))
         PyObject_GetBuffer(data, &view, PyBUF_SIMPLE)
@@ -119,7 +119,7 @@ cdef class Frames:
             PyBuffer_Release(&view)
 
     def take(self, size_t size):
-        """So many bytes, which are no frame; None: they are not there yet."""
+        """`size` raw bytes, outside of any frame; None if they have not arrived yet."""
         if self.received.size - self.at < size:
             return None
         self.at += size
@@ -163,13 +163,13 @@ cdef class Frames:
                 return 1
 
     cdef int pong(self, const Frame *frame) except -1:
-        """Behind PING are two bytes of time, and its context, which comes back."""
+        """PING is followed by two bytes of TTL and a context, which the PONG echoes."""
         cdef size_t size = min(frame.size - min(frame.size, <size_t> 7), <size_t> PONG_CONTEXT_MAX)
         self.answers += bytes((FLAG_COMMAND, 5 + size)) + b"\x04PONG" + frame.body[7:7 + size]
         return 0
 
     cdef int make_room(self, size_t size) except -1:
-        """For so many bytes more."""
+        """Makes room for `size` more bytes."""
         cdef size_t left = self.received.size - self.at
         if left == 0:
             self.received.size = 0
@@ -184,7 +184,7 @@ cdef class Frames:
         self.at = 0
         return checked(buffer_reserve(&self.received, size))
 
-    cdef size_t wanted(self):
+    cdef size_t read_size(self):
         """How much to read at a time."""
         cdef const char *p = self.received.data + self.at
         cdef size_t left = self.received.size - self.at
@@ -195,7 +195,7 @@ cdef class Frames:
     cdef Py_ssize_t read(self, int handle) except -1:
         cdef Py_ssize_t count
         cdef size_t room
-        self.make_room(self.wanted())
+        self.make_room(self.read_size())
         room = self.received.capacity - self.received.size
         with nogil:
             count = recv(handle, self.received.data + self.received.size, room, 0)
@@ -210,16 +210,16 @@ cdef class Frames:
         """A whole message. TypeError, ValueError: it cannot be written; OSError."""
         cdef char storage[STACK_BYTES]
         cdef Buffer out
-        cdef size_t place, start = 0
+        cdef size_t body_start, start = 0
         cdef Py_ssize_t sent
         if self.is_torn:
             raise ConnectionResetError("a message was not sent to its end")
         buffer_init(&out, storage, STACK_BYTES)
         self.is_unwritten = True
         try:
-            place = begin_message(&out)
+            body_start = begin_message(&out)
             codec.put(message, &out, 0)
-            end_message(&out, place)
+            end_message(&out, body_start)
             self.is_unwritten = False
             while start < out.size:
                 with nogil:
@@ -247,8 +247,8 @@ cdef class Frames:
         return None
 
     def answer(self, int handle, number, Codec codec not None, int timeout_ms=-1):
-        """Waits for the answer to the call `number`: a list; of "rows" the rows are tuples. OSError; CorruptionError,
-        LimitExceeded."""
+        """Waits for the answer to the call `number`: a list. In a "rows" answer the rows are tuples. OSError;
+        CorruptionError, LimitExceeded."""
         while True:
             answer = self.found(number, codec)
             if answer is not None:
@@ -256,7 +256,7 @@ cdef class Frames:
             self.receive(handle, timeout_ms)
 
     cpdef receive(self, int handle, int timeout_ms=-1):
-        """Waits until more has come. OSError. What a signal's handler raises leaves nothing half read."""
+        """Waits for more bytes. OSError. An exception from a signal handler leaves nothing half read."""
         cdef Py_ssize_t count = -1
         while count < 0:
             try:
@@ -269,7 +269,7 @@ cdef class Frames:
             raise ConnectionResetError("the other side has closed the connection")
 
     cdef list read_answer(self, const Frame *frame, object number, Codec codec):
-        """None: it is to another call, which was given up."""
+        """None: it answers another call, which was abandoned."""
         cdef const char *p = frame.body
         cdef const char *end = frame.body + frame.size
         cdef Py_ssize_t count = take_list(&p, end), i
