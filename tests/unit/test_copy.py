@@ -58,6 +58,12 @@ def test_text_with_escapes(database: phantomdb.Database, tmp_path: Path) -> None
     assert [row[1] for row in rows(database)] == ["a|b\n\t\\", "ABq", "\\N"]
 
 
+def test_escaped_numbers_are_bytes_of_utf8(database: phantomdb.Database, tmp_path: Path) -> None:
+    path = write(tmp_path, "1\t\\303\\244\t1\n2\t\\xe2\\x82\\xac\t2\n3\tä\\ö\\xc3\\274\t3\n".encode())
+    database.sql(f"COPY t FROM '{path}'")
+    assert [row[1] for row in rows(database)] == ["ä", "€", "äöü"]
+
+
 def test_a_delimiter_at_the_end_of_the_line(database: phantomdb.Database, tmp_path: Path) -> None:
     """As the files of TPC-H have it."""
     for text in ("1|a|1.5|\n2|b|2|\n", "1|a|1.5|\n2|b|2\n", "1|a\\b|1.5|\n2|b|2|\n"):
@@ -78,6 +84,7 @@ def test_a_delimiter_at_the_end_of_the_line(database: phantomdb.Database, tmp_pa
     ("1\ta\t1\n1\tb\t1\n", e.UniqueViolation, "duplicate key"),
     ("1\ta\rb\t1\n", e.BadFileFormat, "line 1: literal carriage return"),
     (b"1\ta\t1\n2\t\xff\t1\n", e.CharacterNotInRepertoire, "line 2"),
+    ("1\ta\t1\n2\t\\xff\t1\n", e.CharacterNotInRepertoire, "line 2"),
     ("1\ta\\\nb\t1\n", e.BadFileFormat, "line 1: a line break after a backslash"),
 ])
 def test_what_is_wrong_is_named_and_nothing_is_loaded(database: phantomdb.Database, tmp_path: Path, text: str | bytes,

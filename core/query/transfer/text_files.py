@@ -10,26 +10,27 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Any
 
-from phantomdb.core.pattern import pattern
 from phantomdb.core.query.errors import BadFileFormat, CharacterNotInRepertoire
 from phantomdb.core.query.transfer.files import (
     BLOCK_BYTES, FileFormat, Report, location_of, match_header, opened, right_width,
 )
 from phantomdb.core.query.transfer.values import Batch
 
-_ESCAPES = {"b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
-_ESCAPE = pattern(r"\\(?:x([0-9A-Fa-f]{1,2})|([0-7]{1,3})|(.))", re.DOTALL)
+_ESCAPES = {b"b": b"\b", b"f": b"\f", b"n": b"\n", b"r": b"\r", b"t": b"\t", b"v": b"\v"}
+_ESCAPE = re.compile(rb"\\(?:x([0-9A-Fa-f]{1,2})|([0-7]{1,3})|(.))", re.DOTALL)
 
 
 def _unescaped(field: str) -> str:
-    def one(match: re.Match[str]) -> str:
-        if match[1]:
-            return chr(int(match[1], 16))
-        if match[2]:
-            return chr(int(match[2], 8) & 255)
-        return _ESCAPES.get(match[3], match[3])
+    """A hexadecimal or octal escape is one byte of UTF-8, not a character. UnicodeDecodeError."""
+    return _ESCAPE.sub(_escaped_byte, field.encode()).decode() if "\\" in field else field
 
-    return _ESCAPE.sub(one, field) if "\\" in field else field
+
+def _escaped_byte(match: re.Match[bytes]) -> bytes:
+    if match[1]:
+        return bytes((int(match[1], 16),))
+    if match[2]:
+        return bytes((int(match[2], 8) & 255,))
+    return _ESCAPES.get(match[3], match[3])
 
 
 class TextFile:
@@ -120,9 +121,9 @@ class TextFile:
                 raise BadFileFormat(f"line {number}: literal carriage return found in data")
             try:
                 fields = self.split(data.decode(), number)
+                rows.append([None if field == self.form.null else _unescaped(field) for field in fields])
             except UnicodeDecodeError:
                 raise CharacterNotInRepertoire(f"line {number}: invalid byte sequence for encoding UTF8") from None
-            rows.append([None if field == self.form.null else _unescaped(field) for field in fields])
         columns = list(zip(*rows, strict=True)) if rows else [()] * len(self.names)
         return [pa.array(column, pa.string()) for column in columns]
 
