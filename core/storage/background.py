@@ -327,11 +327,11 @@ class Background:
         """Slows writers down while compaction lags behind."""
         delay, stopped = 0.0, False
         for levels in self.store.tree.partitions:
-            wanted = picker.write_delay(len(levels[0]), picker.pending_bytes(levels, self.options), self.options)
-            if wanted == "stop":
+            slowdown = picker.write_delay(len(levels[0]), picker.pending_bytes(levels, self.options), self.options)
+            if slowdown == "stop":
                 stopped = True
             else:
-                delay = max(delay, wanted)
+                delay = max(delay, slowdown)
         doors.set_back_pressure(self.engine, round(delay * 1e9 / 1024), stopped)
         self._is_stopped = stopped
         if self._errors:

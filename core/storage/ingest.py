@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.background import Background
     from phantomdb.core.storage.store_files import StoreFiles
 
-FLUSHES_BEFORE = 2                   # each leaves what was written during it: the second far less than the first
+FLUSHES_BEFORE = 2                   # each leaves the writes made during it; the second far fewer than the first
 
 
 def ingest(background: Background, prefix: int, pairs: Iterable[tuple[bytes, bytes]] | Mapping[bytes, bytes],

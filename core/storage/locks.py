@@ -25,7 +25,7 @@ from typing import Protocol
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict, TransactionClosed
 from phantomdb.core.stopping import check, thread
 
-SHOWN_KEY_BYTES = 64
+KEY_TEXT_BYTES = 64
 CHECK_S = 0.1                                # interval at which a waiter checks whether it should stop
 
 
@@ -81,7 +81,7 @@ class LockTable:
                 lock = self._locks[key] = _Lock(key, owner)
                 self._held.setdefault(owner, []).append(lock)
             elif lock.owner is not owner:
-                self._break_circle(owner, lock)
+                self._break_deadlock(owner, lock)
                 self._wait(_Waiter(owner, lock, self._mutex), timeout_s)
 
     def wait_for(self, owner: LockOwner, key: bytes, timeout_s: float) -> None:
@@ -127,7 +127,7 @@ class LockTable:
                 if left <= 0:
                     waiter.failure = _conflict(
                         "55P03", f"canceling statement due to lock timeout: waited {timeout_s:g} s for the lock on key "
-                        f"{_shown(lock.key)}; run the transaction again")
+                        f"{_key_text(lock.key)}; run the transaction again")
                     break
                 check()
                 waiter.condition.wait(min(left, threading.TIMEOUT_MAX if thread.check is None else CHECK_S))
@@ -158,19 +158,19 @@ class LockTable:
             del self._waiting[waiter.owner]
             waiter.lock.queue.remove(waiter)
 
-    def _break_circle(self, owner: LockOwner, wanted: _Lock) -> None:
-        circle: list[LockOwner] = [owner]
-        lock = wanted
+    def _break_deadlock(self, owner: LockOwner, requested: _Lock) -> None:
+        cycle: list[LockOwner] = [owner]
+        lock = requested
         while lock.owner is not owner:
             waiter = self._waiting.get(lock.owner)
             if waiter is None:
                 return                                      # its holder is running: no cycle
-            circle.append(lock.owner)
+            cycle.append(lock.owner)
             lock = waiter.lock
-        victim = max(circle, key=lambda member: member.age)
+        victim = max(cycle, key=lambda member: member.age)
         failure = _conflict(
-            "40P01", f"deadlock detected: {len(circle)} transactions wait for each other, this one for the lock on key "
-            f"{_shown(wanted.key if victim is owner else self._waiting[victim].lock.key)}; run it again")
+            "40P01", f"deadlock detected: {len(cycle)} transactions wait for each other, this one for the lock on key "
+            f"{_key_text(requested.key if victim is owner else self._waiting[victim].lock.key)}; run it again")
         if victim is owner:
             raise failure
         self._dismiss(self._waiting[victim], failure)
@@ -182,5 +182,5 @@ def _conflict(sqlstate: str, message: str) -> RetryableConflict:
     return error
 
 
-def _shown(key: bytes) -> str:
-    return repr(key[:SHOWN_KEY_BYTES]) + ("..." if len(key) > SHOWN_KEY_BYTES else "")
+def _key_text(key: bytes) -> str:
+    return repr(key[:KEY_TEXT_BYTES]) + ("..." if len(key) > KEY_TEXT_BYTES else "")

@@ -139,10 +139,10 @@ def encode_edit(edit: Edit) -> dict[str, Any]:
     return result
 
 
-def _object(value: Any, known: Collection[str], what: str) -> dict[str, Any]:
+def _object(value: Any, field_names: Collection[str], what: str) -> dict[str, Any]:
     if type(value) is not dict:
         raise _Invalid(f"{what} is not an object")
-    if unknown := value.keys() - set(known):
+    if unknown := value.keys() - set(field_names):
         raise _Invalid(f"{what} has unknown fields {sorted(unknown)}")
     return value
 

@@ -63,7 +63,7 @@ def repair(directory: str | os.PathLike[str], progress: Progress | None = None,
 
 
 @dataclass
-class _Known:
+class _SalvagedManifest:
     """The combined content of all readable manifests, used if none is complete."""
 
     database_id: str | None = None
@@ -97,7 +97,7 @@ class _Repair:
         self.names = list(filter(is_ours, files.list_dir(directory)))
         self.next_number = 1 + max(all_numbered(self.names, "table", "values"), default=0)
         self.moves: list[tuple[str, FileReport | None]] = []     # files to save in lost/
-        self.kept = {FORMAT, CURRENT}                            # files in lost/ that must also stay here
+        self.staying = {FORMAT, CURRENT}                         # files in lost/ that must also stay here
 
     def path(self, name: str) -> str:
         return os.path.join(self.directory, name)
@@ -114,16 +114,16 @@ class _Repair:
             self.moves.append((name, report))
         return report
 
-    # ---------------------------------------------------------------- the course of it
+    # ---------------------------------------------------------------- the steps
 
     def run(self) -> RepairReport:
         has_format = self._has_format()
-        manifest, known = self._find_manifest()
-        self.next_number = max(self.next_number, known.next_file_number if manifest is None
+        manifest, salvaged = self._find_manifest()
+        self.next_number = max(self.next_number, salvaged.next_file_number if manifest is None
                                else manifest.tree.next_file_number)
         self._stand_in_for_headers()
-        tree = self._rebuild(known) if manifest is None else self._mend(manifest.tree)
-        database_id = known.database_id if manifest is None else manifest.database_id
+        tree = self._rebuild(salvaged) if manifest is None else self._mend(manifest.tree)
+        database_id = salvaged.database_id if manifest is None else manifest.database_id
         if self.report.is_clean:
             return self.report
         self._save()
@@ -148,16 +148,16 @@ class _Repair:
             self.damaged(FORMAT, str(error))
             return False
 
-    def _find_manifest(self) -> tuple[Manifest | None, _Known]:
-        """The current manifest if it can be read, or else what the others tell."""
-        known = _Known()
+    def _find_manifest(self) -> tuple[Manifest | None, _SalvagedManifest]:
+        """The current manifest if it can be read, or else what can be salvaged from all manifests."""
+        salvaged = _SalvagedManifest()
         manifests = sorted((name for name in self.names if MANIFEST_NAME.fullmatch(name)),
                            key=lambda name: int(name.rpartition("-")[2]), reverse=True)
         named: str | None = None
         try:
             manifest = Manifest.read(self.files, self.directory)
             if not manifest.lost_its_end or self._has_all_files(manifest.tree):
-                return manifest, known
+                return manifest, salvaged
             named = manifest.name
             self.damaged(named, "its last record is damaged, and files that it named before are gone")
         except NewerFormat:
@@ -173,22 +173,22 @@ class _Repair:
                         continue
                     self.report.notes.append(f"{CURRENT} could not be read; the newest readable manifest, {name}, "
                                              "was taken")
-                    return readable, known
+                    return readable, salvaged
         for name in reversed(manifests):
             for record in salvage_records(self.files.read_file(self.path(name))):
                 if "snapshot" in record:
-                    known.database_id, known.partitions, known.level_count, edit = record["snapshot"]
+                    salvaged.database_id, salvaged.partitions, salvaged.level_count, edit = record["snapshot"]
                 else:
                     edit = record["edit"]
-                known.add(edit)
-        self.report.manifest = "lost" if known.partitions is None else "salvaged"
+                salvaged.add(edit)
+        self.report.manifest = "lost" if salvaged.partitions is None else "salvaged"
         self.report.notes.append(
             "The manifest could not be read, so every table file was taken: pairs that had been deleted may be back. "
             "The files they came from are in lost/.")
-        if known.partitions is None:
+        if salvaged.partitions is None:
             self.report.notes.append("It is not known how many partitions there were; now there is one. Pairs added by "
                                      "ingest() count as the oldest.")
-        return None, known
+        return None, salvaged
 
     def _has_all_files(self, tree: Tree) -> bool:
         return all(table_name(table.number) in self.names for table in tree.tables())
@@ -237,19 +237,19 @@ class _Repair:
 
     # ---------------------------------------------------------------- without it
 
-    def _rebuild(self, known: _Known) -> Tree:
+    def _rebuild(self, salvaged: _SalvagedManifest) -> Tree:
         """Merges all table files and the log into one run of tables per partition."""
-        partitions = known.partitions or 1
+        partitions = salvaged.partitions or 1
         cache = TableCacheHandle.create(self.files)
         sources: list[list[list[TableHandle]]] = [[] for _ in range(partitions)]
-        flushed_ts = [known.flushed_ts.get(partition, 0) for partition in range(partitions)]
+        flushed_ts = [salvaged.flushed_ts.get(partition, 0) for partition in range(partitions)]
         temporary: list[str] = []
-        last_ts = known.last_ts
+        last_ts = salvaged.last_ts
         for number in sorted(all_numbered(self.names, "table"), reverse=True):
             name = table_name(number)
-            if number in known.removed:
+            if number in salvaged.removed:
                 continue
-            meta = self._table_of(name, known.tables.get(number))
+            meta = self._table_of(name, salvaged.tables.get(number))
             if meta is None:
                 continue
             if meta.number != number:
@@ -261,8 +261,8 @@ class _Repair:
             for partition in range(partitions) if not meta.entry_count else (self._partition_of(meta, partitions),):
                 sources[partition].append([handle])
                 flushed_ts[partition] = max(flushed_ts[partition], meta.max_ts)
-        tree = replace(Tree.empty(partitions, known.level_count), flushed_ts=tuple(flushed_ts),
-                       first_log_segment=known.first_log_segment)
+        tree = replace(Tree.empty(partitions, salvaged.level_count), flushed_ts=tuple(flushed_ts),
+                       first_log_segment=salvaged.first_log_segment)
         for meta in self._tables_from_log(tree):
             temporary.append(table_name(meta.number))
             last_ts = max(last_ts, meta.max_ts)
@@ -272,15 +272,15 @@ class _Repair:
         for partition, runs in enumerate(sources):
             written = write_tables(self.files, self.directory, runs, next_number=self.take_number,
                                    target_bytes=Options().table_bytes, snapshots=[], horizon=0)
-            added += [table_meta(table, partition, known.level_count - 1) for table in written.tables]
+            added += [table_meta(table, partition, salvaged.level_count - 1) for table in written.tables]
         for name in temporary:
             self.files.unlink(self.path(name))
         tree = tree.apply(Edit(last_ts=last_ts, gc_floor_ts=last_ts))
         return replace(self._without(tree, [], added), first_log_segment=self._next_segment())
 
-    def _table_of(self, name: str, known: TableMeta | None) -> TableMeta | None:
+    def _table_of(self, name: str, recorded: TableMeta | None) -> TableMeta | None:
         """The table unchanged or, if it is damaged, rewritten without the damaged parts; None if nothing is left."""
-        path, base_ts = self.path(name), 0 if known is None else known.base_ts
+        path, base_ts = self.path(name), 0 if recorded is None else recorded.base_ts
         try:
             file = TableFile(self.files, path)
             file.verify()
@@ -293,7 +293,7 @@ class _Repair:
                 return meta
             report = FileReport(name, "")
         except (CorruptionError, StorageError) as error:
-            meta, report = known, self.damaged(name, str(error))
+            meta, report = recorded, self.damaged(name, str(error))
         return self._rewrite(name, report, meta, base_ts)
 
     def _partition_of(self, meta: TableMeta, partitions: int) -> int:
@@ -353,7 +353,7 @@ class _Repair:
         report = next((file for file in self.report.files if file.name == name), None)
         if report is None:
             report = self.damaged(name, "values are damaged" if name in self.names else "it is not there")
-            self.kept.add(name)
+            self.staying.add(name)
         report.losses.append(loss)
         report.entries_lost = (report.entries_lost or 0) + 1
 
@@ -448,13 +448,13 @@ class _Repair:
         """Gives all damaged files second names in lost/."""
         folder = self.path(LOST)
         self.files.make_dir(folder)
-        taken = set(self.files.list_dir(folder))
+        used_names = set(self.files.list_dir(folder))
         for name, report in self.moves:
             target, again = name, 0
-            while target in taken:
+            while target in used_names:
                 again += 1
                 target = f"{name}.{again}"
-            taken.add(target)
+            used_names.add(target)
             link_or_copy(self.files, self.path(name), os.path.join(folder, target))
             if report is not None:
                 report.moved_to = os.path.join(LOST, target)
@@ -464,6 +464,6 @@ class _Repair:
     def _tidy(self, manifest_name: str) -> None:
         """Removes saved files and other manifests from the database's folder."""
         for name in {name for name, _ in self.moves} | {name for name in self.names if MANIFEST_NAME.fullmatch(name)}:
-            if name not in self.kept and name != manifest_name:
+            if name not in self.staying and name != manifest_name:
                 self.files.unlink(self.path(name))
         self.files.sync_dir(self.directory)

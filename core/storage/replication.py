@@ -1,8 +1,8 @@
 """A store whose database is replicated, from its opening on.
 
-Its log is the one that the nodes agree on (_ext/replication.pyx). Such a log has a beginning: older data is in tables
-only, and reaches other nodes as a checkpoint. The manifest records where the log begins, and the state that consensus
-must keep.
+Its log is the one that the nodes agree on (_ext/storage/replication.pyx). Such a log has a beginning: older data is in
+tables only, and reaches other nodes as a checkpoint. The manifest records where the log begins, and the state that
+consensus must keep.
 """
 from __future__ import annotations
 

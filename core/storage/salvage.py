@@ -23,7 +23,7 @@ from phantomdb.core.storage.verification import varint
 # table_format.pxd: five offsets of sections, entries, keys | blocks, index blocks, buckets, tombstones | limits | crc
 _FOOTER = struct.Struct("<7Q4IHBBIII8s")
 _FOOTER_CRC_END = _FOOTER.size - 12
-SHOWN_KEY_BYTES = 40
+KEY_TEXT_BYTES = 40
 
 Entry = tuple[bytes, int, int, bytes]            # key, timestamp, kind, value
 Tombstone = tuple[bytes, bytes, int]             # start, stop, timestamp
@@ -59,7 +59,8 @@ class FileReport:
         lost = "an unknown number" if self.entries_lost is None else f"{self.entries_lost:,}"
         lines.append(f"    entries kept {self.entries_kept:,}, lost {lost}; bytes lost {self.lost_bytes:,}")
         for loss in self.losses:
-            between = f" between {_shown(loss.after)} and {_shown(loss.before)}" if loss.after or loss.before else ""
+            between = (f" between {_key_text(loss.after)} and {_key_text(loss.before)}"
+                       if loss.after or loss.before else "")
             lines.append(f"    lost {loss.size:,} bytes at offset {loss.offset:,}{between}")
         if self.moved_to:
             lines.append(f"    the damaged file is kept as {self.moved_to}")
@@ -91,9 +92,9 @@ class RepairReport:
         return "\n".join([*self.notes, *map(str, self.files)])
 
 
-def _shown(key: bytes | None) -> str:
+def _key_text(key: bytes | None) -> str:
     """A user's key, without the prefix of its keyspace."""
-    return "the end" if key is None else repr(key[1:][:SHOWN_KEY_BYTES]) + ("..." if len(key) > SHOWN_KEY_BYTES else "")
+    return "the end" if key is None else repr(key[1:][:KEY_TEXT_BYTES]) + ("..." if len(key) > KEY_TEXT_BYTES else "")
 
 
 class DamagedTable:

@@ -68,7 +68,7 @@ class LocalStore(StoreFiles):
     # ---------------------------------------------------------------- what programs ask for
 
     def check_moment(self, timestamp: int) -> None:
-        """ClockWasAhead: commits have got later timestamps than their moments, and may hide the state of that time."""
+        """ClockWasAhead: commits were stamped later than they happened, so the state at this time is uncertain."""
         if timestamp >= self._certain_ts and doors.visible_ts(self.engine) > commit_clock_ts() + _SECOND:
             raise ClockWasAhead
 
@@ -162,7 +162,7 @@ class LocalStore(StoreFiles):
                 self.is_closed = True
                 self._refuse()
                 self.background.cancel()
-                self._wait_for_users(ABANDON_S)          # one that waits for its own input may never check
+                self._wait_for_users(ABANDON_S)          # a call that waits for its input may never notice
                 self.background.stop()
                 with contextlib.suppress(PhantomError):          # nobody is left to handle it
                     self._release(False)

@@ -83,8 +83,8 @@ class StoreFiles:
             try:
                 self.file_system.make_dir(self.directory)
             except FileAlreadyExists:
-                raise FileAlreadyExists("this is a file, and a database is a folder; what is in the file goes into one "
-                                        "by `phantomdb import FOLDER FILE`", path=self.directory) from None
+                raise FileAlreadyExists("this is a file, and a database is a folder; load the file into one "
+                                        "with `phantomdb import FOLDER FILE`", path=self.directory) from None
             self.file_system.sync_dir(os.path.dirname(self.directory))   # the folder's own name must be durable, too
         self._lock_file = self.file_system.lock(os.path.join(self.directory, LOCK))
         try:
@@ -161,11 +161,11 @@ class StoreFiles:
 
     def _require_files(self, tree: Tree) -> None:
         """Checks that all files named by the tree exist; if not, no file may be removed as an orphan."""
-        there = set(self.file_system.list_dir(self.directory))
+        present = set(self.file_system.list_dir(self.directory))
         named = [table_name(table.number) for table in tree.tables()]
         named += [values_name(file.number) for file in tree.value_files if file.garbage_bytes < file.total_bytes]
         for name in named:
-            if name not in there:
+            if name not in present:
                 if self.manifest.lost_its_end:
                     raise CorruptionError(f"{name} is not there, and the manifest's last record is damaged",
                                           path=self.path(self.manifest.name))
@@ -198,7 +198,7 @@ class StoreFiles:
                 gc_floor_ts=doors.gc_floor_ts(self.engine),
                 added_value_files=tuple(ValueFileMeta(number, count) for number, count in sorted(grown.items())),
                 value_garbage=tuple(sorted(garbage.items())))
-            kept = {meta.number for meta in added}
+            added_numbers = {meta.number for meta in added}
             fresh = {meta.number: self._handle(meta) for meta in added if meta.number not in self.handles}
             self.file_system.sync_dir(self.directory)
             tree = self.manifest.append(edit)
@@ -206,7 +206,7 @@ class StoreFiles:
             doors.install(self.engine, self._view_levels(tree), list(flushed))
             self._flushed += flushed
             for meta in removed:
-                if meta.number not in kept:
+                if meta.number not in added_numbers:
                     handle = self.handles.pop(meta.number)
                     handle.delete_when_unused()
                     self._retired.append((handle, meta))
@@ -224,8 +224,8 @@ class StoreFiles:
                 return
             doors.roll_values(self.engine)                       # else the open file could get a value
             dead = self._dead_value_files()                      # between the check and its end
-            if known := [file.number for file in self.tree.value_files if file.number in dead]:
-                self.manifest.append(Edit(removed_value_files=tuple(known)))
+            if in_tree := [file.number for file in self.tree.value_files if file.number in dead]:
+                self.manifest.append(Edit(removed_value_files=tuple(in_tree)))
             for number in dead:
                 with contextlib.suppress(StorageError):
                     doors.remove_values(self.engine, number)
@@ -236,12 +236,12 @@ class StoreFiles:
         in_use = {number for _, meta in self._retired for number, _ in meta.value_files}
         # referenced by memtables, including those that only scans still hold, and by unfinished writes
         oldest = min([doors.oldest_value_file(self.engine), *(memtable.first_value_file for memtable in self._flushed)])
-        known = {file.number: file for file in self.tree.value_files}
-        dead = [number for number in range(self._first_value_file, oldest) if number not in known
+        in_tree = {file.number: file for file in self.tree.value_files}
+        dead = [number for number in range(self._first_value_file, oldest) if number not in in_tree
                 and self.file_system.exists(self.path(values_name(number)))]
         if not dead:                                             # below it, only files known to the tree exist
             self._first_value_file = max(self._first_value_file, oldest)
-        return dead + [file.number for file in known.values() if file.garbage_bytes == file.total_bytes
+        return dead + [file.number for file in in_tree.values() if file.garbage_bytes == file.total_bytes
                        and file.number < oldest and file.number not in in_use]
 
     def log_after(self, index: int) -> LogStart:

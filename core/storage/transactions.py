@@ -101,7 +101,7 @@ class KeyTransaction(Resource):
     def _begin_holding(self, function: Callable[..., Any] | None = None) -> None:
         """From now until the transaction ends, nobody else can change what its statements have read: others wait. Meant
         for a transaction that failed before, as long ones often do. Transactions of the same `function` take turns,
-        since they read the same keys. RetryableConflict as of lock()."""
+        since they read the same keys. RetryableConflict as for lock()."""
         self.is_holding = self.isolation == "serializable"
         if self.is_holding:
             if function is not None:
@@ -147,7 +147,7 @@ class KeyTransaction(Resource):
     def settle(self, *, timeout_s: float = LOCK_TIMEOUT_S) -> bool:
         """Ends a statement at "read committed". False: the caller must undo and repeat it, because others have changed
         what it has seen, or because another transaction had locked some of it and has now ended. RetryableConflict as
-        of lock()."""
+        for lock()."""
         number = self.core.settle()
         if number > 0:
             self._locks.wait_for(self._holder, _end_of(number), timeout_s)

@@ -145,7 +145,7 @@ class Tree:
 
     @property
     def newest_in_tables(self) -> int:
-        """Of a replicated database: the newest entry whose writes are in tables. `last_ts` may be newer, since a commit
+        """In a replicated database: the newest entry whose writes are in tables. `last_ts` may be newer, since a commit
         counts once other nodes have it, even if it is lost here."""
         assert self.log_start is not None
         return max(self.log_start.index, *self.flushed_ts)

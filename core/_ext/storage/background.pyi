@@ -20,9 +20,9 @@ def wait_for_work(engine: Engine, mask: int, timeout_ms: int) -> int:
 def wake(engine: Engine, flags: int) -> None:
     """Sets work flags and wakes the threads that wait for them."""
 def take_file_number(engine: Engine) -> int:
-    """A file number never used before in this database."""
+    """Allocates a file number that this database has never used."""
 def next_file_number(engine: Engine) -> int:
-    """The number the next file will get (what the manifest must remember)."""
+    """The number that the next file will get; the manifest records it."""
 def immutable_memtables(engine: Engine, partition: int, until: int = 0) -> list[MemtableHandle]:
     """Memtables that wait to be flushed, oldest first; `until`: only those without later commits."""
 def rotate(engine: Engine, partition: int) -> bool:
@@ -30,13 +30,13 @@ def rotate(engine: Engine, partition: int) -> bool:
 def cut(engine: Engine) -> int:
     """Ends all memtables at one moment, whose timestamp it returns."""
 def is_settled(engine: Engine, moment: int, timeout_ms: int) -> bool:
-    """Whether all that was appended by then and has not been taken back since is visible; waits for it."""
+    """Waits until every entry up to `moment` is visible or rolled back; False on timeout."""
 def freeze(engine: Engine) -> None:
-    """Commits wait from here on until thaw()."""
+    """Blocks commits until resume_commits()."""
 def thaw(engine: Engine) -> None:
-    """Commits go on."""
+    """Unblocks commits."""
 def reserve_ts(engine: Engine) -> int:
-    """A commit timestamp larger than all before, which no commit will get."""
+    """Returns a timestamp that is larger than all earlier ones and that no commit will get."""
 def has_tombstones(engine: Engine, but: int) -> bool:
     """Whether a memtable of any partition except `but` holds a range tombstone."""
 
@@ -53,29 +53,30 @@ def table_cache(engine: Engine) -> TableCacheHandle:
 def value_log(engine: Engine) -> ValueLogHandle:
     """The engine's value log, for compactions that relocate values."""
 def set_back_pressure(engine: Engine, delay_ns_per_kib: int, stopped: bool) -> None:
-    """Slows writers down by so much for each KiB they write, or makes them wait at the next full memtable."""
+    """Delays writers for each KiB that they write; with `stopped`, they wait at the next full memtable."""
 def sync(engine: Engine) -> None:
-    """Everything committed before the call is on disk when it returns."""
+    """Returns when everything committed before the call is on disk."""
 def sync_values(engine: Engine) -> None:
-    """The value log is on disk: needed before a table that points into it is installed."""
+    """Syncs the value log; required before a table that points into it is installed."""
 def roll_values(engine: Engine) -> int:
     """Ends the current value file; its number, 0 when there is none."""
 def remove_values(engine: Engine, file_number: int) -> None:
-    """Deletes a value file nothing points into."""
+    """Deletes a value file that nothing points into."""
 def prepare_log(engine: Engine) -> None:
     """Makes the log's next segment ready."""
 def release_log(engine: Engine, segment: int) -> None:
-    """Segments below `segment` may go."""
+    """Releases the log segments below `segment`."""
 def visible_ts(engine: Engine) -> int:
     """Newest timestamp a reader may use."""
 def gc_floor_ts(engine: Engine) -> int:
-    """Reads as of an earlier time are refused."""
+    """The oldest timestamp that `as_of` reads may use."""
 def figures(engine: Engine) -> dict[str, Any]:
     """Counters and gauges of the engine, for stats()."""
 def refuse_writes(engine: Engine) -> None:
-    """For ever: the database is there to be read."""
+    """Refuses all writes from now on: the database is read-only."""
 def set_failure(engine: Engine, status: int) -> None:
-    """Background work fails with `status` (0: no more): writers that would wait for it get this error instead."""
+    """Records that background work fails with `status` (0: it has recovered). Writers that would have to wait for that
+    work get this error instead."""
 def oldest_value_file(engine: Engine) -> int:
     """Value files with a smaller number are pointed into by tables only, not by memtables or unfinished writes."""
 def log_length(engine: Engine) -> int:

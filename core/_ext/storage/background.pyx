@@ -1,7 +1,7 @@
-"""The doors between the engine and its background work, which is plain Python (core/storage/background.py).
+"""EngineControl: the engine's interface for the code that maintains a store (core/storage/), which is plain Python.
 
-Everything here runs a few times a second at most: waiting for something to do, handing out immutable
-memtables, installing the tables a flush or compaction made, log housekeeping, figures for stats().
+Its calls run a few times a second at most: they wait for work, hand out immutable memtables, install the tables of a
+flush or compaction, maintain the log, and collect statistics.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -26,17 +26,17 @@ FLUSH, COMPACT, LOG, STOP = 1, 2, 4, 8          # WorkFlag of engine.pxd
 
 
 def wait_for_work(Engine engine not None, uint32_t mask, uint64_t timeout_ms):
-    """Waits until one of the work flags in `mask` is set, clears and returns them; 0 when the time is up.
-    STOP is returned without being cleared."""
-    cdef uint32_t got
+    """Waits until one of the work flags in `mask` is set, then clears and returns those flags; 0 on timeout. STOP is
+    returned without being cleared."""
+    cdef uint32_t flags
     with nogil:
         mutex_lock(&engine.work_mutex)
         if not engine.work & (mask | 8):
             condition_wait_ms(&engine.work_condition, &engine.work_mutex, timeout_ms)
-        got = engine.work & (mask | 8)
+        flags = engine.work & (mask | 8)
         engine.work &= ~(mask & ~<uint32_t> 8)
         mutex_unlock(&engine.work_mutex)
-    return got
+    return flags
 
 
 def wake(Engine engine not None, uint32_t flags):
@@ -46,27 +46,27 @@ def wake(Engine engine not None, uint32_t flags):
 
 
 def take_file_number(Engine engine not None):
-    """A file number never used before in this database."""
+    """Allocates a file number that this database has never used."""
     return add_u64(&engine.next_file_number, 1)
 
 
 def next_file_number(Engine engine not None):
-    """The number the next file will get (what the manifest must remember)."""
+    """The number that the next file will get; the manifest records it."""
     return load_u64(&engine.next_file_number)
 
 
-def immutable_memtables(Engine engine not None, uint32_t partition, uint64_t until=0):
-    """Memtables that wait to be flushed, oldest first; `until`: only those without later commits. What a majority does
-    not have yet may be taken back, and must not get into a table."""
-    cdef Partition *place
+def immutable_memtables(Engine engine not None, uint32_t partition_index, uint64_t until=0):
+    """Memtables that wait to be flushed, oldest first; with `until`, only those without later commits. Memtables with
+    entries that lack a majority are left out: such entries may be rolled back, and must not reach a table."""
+    cdef Partition *partition
     cdef uint64_t newest
     cdef uint32_t i
     handles = []
     with nogil:
         mutex_lock(&engine.commit_mutex)
-    place = &engine.view.partitions[partition]
-    for i in range(place.memtable_count - 1, 0, -1):
-        newest = place.memtables[i].max_ts
+    partition = &engine.view.partitions[partition_index]
+    for i in range(partition.memtable_count - 1, 0, -1):
+        newest = partition.memtables[i].max_ts
         if until and newest > until:
             break
         if engine.quorum != NULL and newest > load_u64(&engine.visible_ts):
@@ -74,7 +74,7 @@ def immutable_memtables(Engine engine not None, uint32_t partition, uint64_t unt
             full_fence()
             if newest > load_u64(&engine.visible_ts):
                 break
-        handles.append(MemtableHandle.wrap(place.memtables[i]))
+        handles.append(MemtableHandle.wrap(partition.memtables[i]))
     mutex_unlock(&engine.commit_mutex)
     return handles
 
@@ -97,8 +97,8 @@ def rotate(Engine engine not None, uint32_t partition):
 
 
 def cut(Engine engine not None):
-    """Ends all memtables at one moment, whose timestamp it returns: a batch over several partitions is before it in
-    all of them or in none."""
+    """Rotates the memtables of all partitions at the same timestamp, and returns it. A batch over several partitions
+    thus precedes the cut in all of them or in none."""
     cdef uint64_t moment
     cdef Memtable *active
     cdef uint32_t i
@@ -117,12 +117,12 @@ def cut(Engine engine not None):
 
 
 def is_settled(Engine engine not None, uint64_t moment, uint64_t timeout_ms):
-    """Whether all that was appended by then and has not been taken back since is visible; waits for it."""
+    """Waits until every entry up to `moment` is visible or rolled back; False on timeout."""
     cdef uint64_t deadline = monotonic_ns() + timeout_ms * 1000000
     cdef uint64_t now = 0
     cdef int status = 0
     with nogil:
-        add_u32(&engine.watchers, 1)                        # commits wake it
+        add_u32(&engine.watchers, 1)                        # so that commits wake this thread
         mutex_lock(&engine.work_mutex)
         while load_u64(&engine.visible_ts) < min(moment, load_u64(&engine.last_ts)) and now < deadline and status == 0:
             condition_wait_ms(&engine.work_condition, &engine.work_mutex, 100)
@@ -136,13 +136,13 @@ def is_settled(Engine engine not None, uint64_t moment, uint64_t timeout_ms):
 
 
 def freeze(Engine engine not None):
-    """Commits wait from here on until thaw()."""
+    """Blocks commits until resume_commits()."""
     cdef int status
     with nogil:
         mutex_lock(&engine.commit_mutex)
         status = engine.check_usable()
         if status == 0 and engine.quorum != NULL:
-            status = fail(INVALID, "a replicated database takes no tables past its log; write in transactions", NULL,
+            status = fail(INVALID, "a replicated database cannot bypass its log; write in transactions", NULL,
                           <uint64_t> NO_OFFSET)
         if status == 0:
             engine.frozen = True
@@ -152,7 +152,7 @@ def freeze(Engine engine not None):
 
 
 def thaw(Engine engine not None):
-    """Commits go on."""
+    """Unblocks commits."""
     with nogil:
         mutex_lock(&engine.commit_mutex)
         engine.frozen = False
@@ -161,7 +161,7 @@ def thaw(Engine engine not None):
 
 
 def reserve_ts(Engine engine not None):
-    """A commit timestamp larger than all before, which no commit will get."""
+    """Returns a timestamp that is larger than all earlier ones and that no commit will get."""
     cdef uint64_t ts
     with nogil:
         mutex_lock(&engine.commit_mutex)
@@ -172,13 +172,13 @@ def reserve_ts(Engine engine not None):
 
 
 def publish_ingest(Engine engine not None, uint64_t ts, bytes first, bytes last):
-    """Makes `ts` visible, at which the tables just installed have the keys from `first` to `last` (None: the ingest
-    failed). The engine is frozen, and all older commits are on disk."""
+    """Makes `ts` visible: the timestamp of the tables just installed, whose keys range from `first` to `last` (None:
+    the ingest failed). Commits must be paused, and all older ones must be on disk."""
     if first is not None:
         engine.ingests.append((ts, first, last))
     with nogil:
         mutex_lock(&engine.commit_mutex)
-        gaps_clear(engine.gaps)                             # there may be something now
+        gaps_clear(engine.gaps)                             # the new tables may have keys in them
         mutex_unlock(&engine.commit_mutex)
         mutex_lock(&engine.snapshot_mutex)
         store_u64(&engine.visible_ts, ts)
@@ -186,23 +186,23 @@ def publish_ingest(Engine engine not None, uint64_t ts, bytes first, bytes last)
         engine.wake(0)
 
 
-def has_tombstones(Engine engine not None, uint32_t but):
-    """Whether the memtables of any partition but `but` have range tombstones."""
+def has_tombstones(Engine engine not None, uint32_t excluded):
+    """Whether the memtables of any other partition than `excluded` have range tombstones."""
     cdef uint32_t i, j
-    cdef bint found = False
+    cdef bint has_any = False
     with nogil:
         mutex_lock(&engine.commit_mutex)
         for i in range(engine.partition_count):
             for j in range(engine.view.partitions[i].memtable_count):
-                if i != but and engine.view.partitions[i].memtables[j].tombstone_count:
-                    found = True
+                if i != excluded and engine.view.partitions[i].memtables[j].tombstone_count:
+                    has_any = True
         mutex_unlock(&engine.commit_mutex)
-    return found
+    return has_any
 
 
 def oldest_log_segment(Engine engine not None):
-    """(segment, partition): the oldest log segment a memtable still needs, and that memtable's partition.
-    With empty memtables only, it is the current segment and None."""
+    """(segment, partition): the oldest log segment that a memtable still needs, and that memtable's partition. If all
+    memtables are empty, returns the current segment and None."""
     cdef uint64_t oldest
     cdef uint32_t i, j
     cdef Memtable *memtable
@@ -234,20 +234,20 @@ cdef Table **_table_array(list handles) except NULL:
     return tables
 
 
-cdef int _fill_tables(Partition *place, list levels) except -1:
+cdef int _fill_tables(Partition *partition, list levels) except -1:
     """`levels[0]` newest first, deeper ones ascending; empty levels are left out of the view."""
     cdef uint32_t count = 0
-    place.level0 = _table_array(levels[0])
-    place.level0_count = len(levels[0])
-    place.levels = <Level *> calloc(len(levels), sizeof(Level))
-    if place.levels == NULL:
+    partition.level0 = _table_array(levels[0])
+    partition.level0_count = len(levels[0])
+    partition.levels = <Level *> calloc(len(levels), sizeof(Level))
+    if partition.levels == NULL:
         raise MemoryError()
     for tables in levels[1:]:
         if tables:
-            place.levels[count].tables = _table_array(tables)
-            place.levels[count].count = len(tables)
+            partition.levels[count].tables = _table_array(tables)
+            partition.levels[count].count = len(tables)
             count += 1
-            place.level_count = count
+            partition.level_count = count
     return 0
 
 
@@ -255,7 +255,7 @@ def install(Engine engine not None, list partitions, list flushed not None):
     """Makes `partitions` (for each a list of levels, each a list of TableHandle) the tables of the view and
     drops the `flushed` memtables from it, in one step."""
     cdef View *view = view_new(engine.partition_count)
-    cdef Partition *place
+    cdef Partition *partition
     cdef Partition *old
     cdef Memtable *memtable
     cdef MemtableHandle handle
@@ -274,9 +274,9 @@ def install(Engine engine not None, list partitions, list flushed not None):
     with nogil:
         mutex_lock(&engine.commit_mutex)
     for i in range(engine.partition_count):
-        place, old = &view.partitions[i], &engine.view.partitions[i]
-        place.memtables = <Memtable **> malloc((old.memtable_count + 1) * sizeof(Memtable *))
-        if place.memtables == NULL:
+        partition, old = &view.partitions[i], &engine.view.partitions[i]
+        partition.memtables = <Memtable **> malloc((old.memtable_count + 1) * sizeof(Memtable *))
+        if partition.memtables == NULL:
             mutex_unlock(&engine.commit_mutex)
             view_release(view)
             raise MemoryError()
@@ -286,8 +286,8 @@ def install(Engine engine not None, list partitions, list flushed not None):
             for handle in flushed:
                 dropped = dropped or handle.memtable == memtable
             if not dropped:
-                place.memtables[place.memtable_count] = memtable_retain(memtable)
-                place.memtable_count += 1
+                partition.memtables[partition.memtable_count] = memtable_retain(memtable)
+                partition.memtable_count += 1
     engine._replace_view(view)
     condition_broadcast(&engine.room_condition)
     mutex_unlock(&engine.commit_mutex)
@@ -296,8 +296,8 @@ def install(Engine engine not None, list partitions, list flushed not None):
 
 
 def reclaim(Engine engine not None):
-    """Waits until no reader is left that was inside before, and frees what was unlinked until then: old views, with
-    them the last reference on tables, with those their cached blocks."""
+    """Waits for the current readers to leave, then frees the memory that was unlinked before the call: old views, the
+    tables that only they referenced, and the cached blocks of those tables."""
     cdef int step
     with nogil:
         for step in range(4):
@@ -317,7 +317,7 @@ def value_log(Engine engine not None):
 
 
 def set_back_pressure(Engine engine not None, uint64_t delay_ns_per_kib, bint stopped):
-    """Slows writers down by so much for each KiB they write, or makes them wait at the next full memtable."""
+    """Delays writers for each KiB that they write; with `stopped`, they wait at the next full memtable."""
     with nogil:
         mutex_lock(&engine.commit_mutex)
         engine.delay_ns_per_kib = delay_ns_per_kib
@@ -328,11 +328,11 @@ def set_back_pressure(Engine engine not None, uint64_t delay_ns_per_kib, bint st
 
 
 def sync(Engine engine not None):
-    """Everything committed before the call is on disk when it returns."""
+    """Returns when everything committed before the call is on disk."""
     cdef int status = INVALID
     cdef uint64_t end_lsn
     with nogil:
-        while status == INVALID:                            # again when the log was cut meanwhile
+        while status == INVALID:                            # retry if the log was cut meanwhile
             end_lsn = log_end_lsn(engine.log)
             status = value_log_sync(engine.values)          # a log record must not outlive its value
             if status == 0:
@@ -343,7 +343,7 @@ def sync(Engine engine not None):
 
 
 def sync_values(Engine engine not None):
-    """The value log is on disk: needed before a table that points into it is installed."""
+    """Syncs the value log; required before a table that points into it is installed."""
     cdef int status
     with nogil:
         status = value_log_sync(engine.values)
@@ -360,7 +360,7 @@ def roll_values(Engine engine not None):
 
 
 def remove_values(Engine engine not None, uint64_t file_number):
-    """Deletes a value file nothing points into."""
+    """Deletes a value file that nothing points into."""
     cdef int status
     with nogil:
         status = value_log_remove(engine.values, file_number)
@@ -378,7 +378,7 @@ def prepare_log(Engine engine not None):
 
 
 def release_log(Engine engine not None, uint64_t segment):
-    """Segments below `segment` may go."""
+    """Releases the log segments below `segment`."""
     cdef int status
     with nogil:
         status = log_release(engine.log, segment)
@@ -392,7 +392,7 @@ def visible_ts(Engine engine not None):
 
 
 def gc_floor_ts(Engine engine not None):
-    """Reads as of an earlier time are refused."""
+    """The oldest timestamp that `as_of` reads may use."""
     return load_u64(&engine.gc_floor_ts)
 
 
@@ -429,12 +429,13 @@ def figures(Engine engine not None):
 
 
 def refuse_writes(Engine engine not None):
-    """For ever: the database is there to be read."""
+    """Refuses all writes from now on: the database is read-only."""
     store_u32(&engine.failed, <uint32_t> READ_ONLY)
 
 
 def set_failure(Engine engine not None, int status):
-    """Background work fails with `status` (0: no more): writers that would wait for it get this error instead."""
+    """Records that background work fails with `status` (0: it has recovered). Writers that would have to wait for that
+    work get this error instead."""
     with nogil:
         mutex_lock(&engine.commit_mutex)
         engine.background_status = status
@@ -443,10 +444,11 @@ def set_failure(Engine engine not None, int status):
 
 
 def oldest_value_file(Engine engine not None):
-    """Value files with a smaller number are pointed into by tables only, not by memtables or unfinished writes.
+    """Only tables point into value files below this number; memtables and unfinished writes do not.
 
-    Some write is unfinished nearly always, so those that write take turns: once all of the last turn have ended, the
-    next ones get its place, and append to today's value file or later ones."""
+    There is nearly always an unfinished write, so writers are counted in two alternating turns. Once all writers of the
+    previous turn have finished, new writers reuse its counter; they append to the current value file or to later
+    ones."""
     cdef uint64_t oldest
     cdef uint32_t i, j, last
     with nogil:

@@ -33,7 +33,7 @@ cdef inline char *varint_put(char *p, uint64_t value) noexcept nogil:
     p[0] = <char> value
     return p + 1
 
-# Past the number, or NULL when it does not end before `end` or is longer than 5 bytes (32 bits).
+# Returns the position after the number, or NULL if it does not end before `end` or exceeds 5 bytes (32 bits).
 cdef inline const char *varint_get(const char *p, const char *end, uint32_t *value) noexcept nogil:
     cdef uint64_t result = 0
     cdef int shift = 0
@@ -64,7 +64,7 @@ cdef inline char *operation_put(char *p, int kind, uint32_t slot, const char *ke
         memcpy(p, value, value_size)
     return p + value_size
 
-# Past the operation, or NULL when the bytes are not one.
+# Returns the position after the operation, or NULL if the bytes are malformed.
 cdef inline const char *operation_get(const char *p, const char *end, Operation *out) noexcept nogil:
     if end - p < 5:
         return NULL

@@ -5,7 +5,7 @@ from libc.stddef cimport size_t
 
 # The status of a Python exception, its detail recorded. The caller holds the GIL.
 cdef int fail_exception(object error, const char *message, const char *path) noexcept
-# Stores a reference to the open file in `out`, to be given back by bridged_close.
+# Stores a reference to the open file in `out`; bridged_close releases it.
 cdef int bridged_open(void *target, const char *path, int mode, void **out) noexcept with gil
 # Calls target.method(path) or, with a second path, target.method(path, second).
 cdef int bridged_names(void *target, const char *method, const char *message, const char *path,

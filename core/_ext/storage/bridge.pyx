@@ -22,7 +22,7 @@ from libc.string cimport memcpy
 from .status cimport (CLOSED, CORRUPTION, EXISTS, FAILED, INVALID, IO_ERROR, LOCKED, NEWER_FORMAT, NO_MEMORY,
                        NO_OFFSET, NO_SPACE, NOT_FOUND, TOO_LARGE, error_detail, fail, fail_errno)
 
-# What an exception of core/errors.py means as a status; by `code`, which is its stable name.
+# Maps the `code` of an exception of core/errors.py, which is its stable name, to a status.
 cdef dict _STATUS_OF_CODE = {
     "out_of_memory": NO_MEMORY, "io_error": IO_ERROR, "disk_full": NO_SPACE, "corruption": CORRUPTION,
     "closed": CLOSED, "limit_exceeded": TOO_LARGE, "file_missing": NOT_FOUND, "writes_stopped": FAILED,
@@ -76,7 +76,7 @@ cdef int64_t bridged_pread(void *target, const char *path, void *buffer, size_t 
     try:
         data = (<object> target).pread(size, offset)
         if not isinstance(data, bytes) or <size_t> PyBytes_GET_SIZE(data) > size:
-            return fail(IO_ERROR, "pread gave no bytes, or more than were asked for", path, offset)
+            return fail(IO_ERROR, "pread did not return bytes, or returned more than requested", path, offset)
         memcpy(buffer, PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data))
         return PyBytes_GET_SIZE(data)
     except BaseException as error:
@@ -129,4 +129,4 @@ cdef void bridged_close(void *target) noexcept with gil:
     try:
         opened.close()
     except BaseException:
-        pass                         # as with close(2): what had to be durable was synced before
+        pass                         # as with close(2): durable data was synced before

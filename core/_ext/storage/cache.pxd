@@ -1,9 +1,8 @@
 # Block cache: decompressed blocks (frames) under one byte budget.
 #
-# A table owns an array with one slot a block; a cached block is found by one load from that array,
-# no hash table. The cache keeps all frames on a ring and evicts by second chance (CLOCK): a frame
-# read since the hand last passed is spared. Scans insert only their first blocks, so one scan over
-# everything cannot empty the cache of what point reads need.
+# A table owns an array with one slot per block, so one load finds a cached block, without a hash table. The cache keeps
+# all frames on a ring and evicts by second chance (CLOCK): a frame read since the hand last passed is spared. Scans
+# insert only their first blocks, so that a full scan cannot evict the blocks that point reads need.
 from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 
@@ -22,7 +21,7 @@ cdef struct Cache:
     uint64_t inserts                 # statistics
     uint64_t evictions
 
-# `block_bytes`: the size blocks are cut to, for which memory is pooled.
+# `block_bytes`: the target size of blocks, for which memory is pooled.
 cdef Cache *cache_new(uint64_t budget, Guard *guard, size_t block_bytes) noexcept nogil
 cdef void cache_free(Cache *cache) noexcept nogil             # all tables must have dropped their frames
 # Publishes `frame` in `*slot`, taking over the caller's reference, and evicts to stay in budget.
@@ -32,7 +31,7 @@ cdef void cache_free(Cache *cache) noexcept nogil             # all tables must 
 cdef Frame *cache_insert(Cache *cache, Frame **slot, Frame *frame) noexcept nogil
 # Unlinks the frames of `count` slots (a table is being dropped, and no reader can reach it any more).
 cdef void cache_drop(Cache *cache, Frame **slots, size_t count) noexcept nogil
-# Another budget from now on; evicts what is too much.
+# Changes the budget, and evicts frames to stay within it.
 cdef void cache_set_budget(Cache *cache, uint64_t budget) noexcept nogil
-# Memory that lives outside frames (filters, indexes) but inside the budget; negative gives back.
+# Charges memory outside frames (filters, indexes) to the budget; a negative size returns it.
 cdef void cache_charge(Cache *cache, int64_t bytes) noexcept nogil

@@ -6,7 +6,7 @@ class CacheProbe:
     @property
     def slot_count(self) -> int: ...
     def insert(self, index: int, data: bytes) -> bytes:
-        """Caches `data` in a slot; returns what the slot holds then, or `data` if it is too large to stay."""
+        """Caches `data` in a slot; returns the slot's contents, or `data` if it is too large to cache."""
     def get(self, index: int) -> bytes | None:
         """The bytes cached in a slot, marked as read, or None."""
     def contains(self, index: int) -> bool:
@@ -14,19 +14,19 @@ class CacheProbe:
     def drop(self, start: int, count: int) -> None:
         """Unlinks the frames of `count` slots from `start` on."""
     def charge(self, size: int) -> None:
-        """Takes memory outside frames from the budget; negative gives back."""
+        """Charges memory outside frames to the budget; a negative size returns it."""
     def set_budget(self, budget: int) -> None:
-        """From now on so many bytes."""
+        """Changes the budget, in bytes."""
     def synchronize(self) -> None:
         """Frees every evicted frame that nobody holds."""
     def frame_charge(self, size: int) -> int:
-        """What a frame of `size` bytes takes from the budget."""
+        """The bytes that a frame of `size` bytes is charged."""
     @property
     def used(self) -> int:
         """Bytes taken from the budget."""
     @property
     def pool_bytes(self) -> int:
-        """Memory that pooled frames have from the system."""
+        """Memory that the frame pool has mapped."""
     @property
     def inserts(self) -> int:
         """Frames published so far."""

@@ -7,17 +7,16 @@
                 '------------------------'
                              ^ hand
 
-A frame read since the hand last passed carries touched = 1: the hand clears the mark and spares it;
-an unmarked frame goes. New frames come in right behind the hand, unmarked, so the hand meets them
-last and what is never read again goes after one turn. (CLOCK, after Corbato, "A Paging Experiment
-with the Multics System", 1968.)
+A frame read since the hand last passed has touched = 1: the hand clears the mark and spares it. An unmarked frame is
+evicted. New frames enter unmarked right behind the hand, so the hand meets them last, and a frame that is never read
+again is evicted after one turn. (CLOCK, after Corbato, "A Paging Experiment with the Multics System", 1968.)
 
-Who may free a frame. The ring's reference is dropped through the read guard, after the slot was
-cleared: a reader inside the guard that loaded the slot before may still use the frame, or retain it
-and use it after it left. An evicted frame held by a cursor no longer counts towards the budget.
+The ring's reference to a frame is dropped through the read guard, after the slot was cleared: a reader inside the guard
+that loaded the slot earlier may still use the frame, or retain it and use it after leaving. An evicted frame held by a
+cursor no longer counts towards the budget.
 
-A table clears its slots with cache_drop when no reader can reach it any more (from its own deferred
-release); a reader that still could would publish new frames into slots that are about to be freed.
+A table clears its slots with cache_drop from its own deferred release, when no reader can reach it any more. Otherwise
+a reader could publish new frames into slots that are about to be freed.
 """
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -32,7 +31,7 @@ from .platform cimport (HUGE_PAGE_BYTES, load_ptr, mutex_destroy, mutex_init, mu
                         relaxed_u32, set_relaxed_u32, store_ptr)
 
 cdef enum:
-    POOL_MIN_BUDGET = 33554432       # a smaller cache would feel that pools grow by chunks of 2 MiB
+    POOL_MIN_BUDGET = 33554432       # pools grow by 2 MiB, too much for a smaller cache
     POOL_MAX_BLOCK_BYTES = 65536
 
 
@@ -81,9 +80,9 @@ cdef void _unlink(Cache *cache, Frame *frame, Frame **chain) noexcept nogil:
     cache.frame_count -= 1
 
 
-# Brings `used` under the budget if two turns of the hand can; spares `newest`. Under the mutex.
-# Two turns, because the first one may only clear marks; readers may set them again meanwhile, and
-# then a little too much stays until the next insert.
+# Evicts until `used` is within the budget, but spares `newest`. Under the mutex. The hand makes at most two turns,
+# because the first may only clear marks. If readers set them again meanwhile, the cache stays slightly over budget
+# until the next insert.
 cdef void _evict(Cache *cache, Frame *newest, Frame **chain) noexcept nogil:
     cdef uint64_t steps = 2 * cache.frame_count
     cdef Frame *frame
@@ -102,8 +101,8 @@ cdef void _evict(Cache *cache, Frame *newest, Frame **chain) noexcept nogil:
         prefetch(cache.hand)             # the next insert looks at it first
 
 
-# Drops the ring's reference of each frame once no reader can be about to retain it. Not under the
-# mutex: guard_defer may free what others deferred, and that may come back into the cache.
+# Drops the ring's reference to each frame once no reader can be about to retain it. Not under the mutex: guard_defer
+# may run other deferred frees, which may call into the cache.
 cdef void _release_chain(Cache *cache, Frame *frame) noexcept nogil:
     cdef Frame *following
     while frame != NULL:
@@ -118,7 +117,7 @@ cdef Frame *cache_insert(Cache *cache, Frame **slot, Frame *frame) noexcept nogi
     mutex_lock(&cache.mutex)
     if frame.charge > cache.budget:
         mutex_unlock(&cache.mutex)
-        return frame                 # could never stay: it remains the caller's own
+        return frame                 # too large to cache: the caller keeps it
     present = slot[0]
     if present != NULL:
         frame_retain(present)        # the ring's reference cannot go while we hold the mutex
@@ -170,13 +169,13 @@ cdef void cache_set_budget(Cache *cache, uint64_t budget) noexcept nogil:
 cdef void cache_charge(Cache *cache, int64_t bytes) noexcept nogil:
     cdef Frame *chain = NULL
     mutex_lock(&cache.mutex)
-    cache.used += <uint64_t> bytes   # two's complement: a negative number gives back
+    cache.used += <uint64_t> bytes   # two's complement: a negative number subtracts
     _evict(cache, NULL, &chain)
     mutex_unlock(&cache.mutex)
     _release_chain(cache, chain)
 
 
-# ---- what tests see ------------------------------------------------------------------------------
+# ---- for tests -----------------------------------------------------------------------------------
 
 cdef class CacheProbe:
     """A cache with a guard and one array of slots of its own, for tests."""
@@ -206,7 +205,7 @@ cdef class CacheProbe:
         return 0
 
     def insert(self, size_t index, bytes data not None):
-        """Caches `data` in a slot; returns what the slot holds then, or `data` if it is too large to stay."""
+        """Caches `data` in a slot; returns the slot's contents, or `data` if it is too large to cache."""
         cdef Frame *frame
         cdef const char *source = data
         cdef size_t size = len(data)
@@ -253,12 +252,12 @@ cdef class CacheProbe:
             cache_drop(self.cache, self.slots + start, count)
 
     def charge(self, int64_t size):
-        """Takes memory outside frames from the budget; negative gives back."""
+        """Charges memory outside frames to the budget; a negative size returns it."""
         with nogil:
             cache_charge(self.cache, size)
 
     def set_budget(self, uint64_t budget):
-        """From now on so many bytes."""
+        """Changes the budget, in bytes."""
         with nogil:
             cache_set_budget(self.cache, budget)
 
@@ -268,7 +267,7 @@ cdef class CacheProbe:
             guard_synchronize(self.guard)
 
     def frame_charge(self, size_t size):
-        """What a frame of `size` bytes takes from the budget."""
+        """The bytes that a frame of `size` bytes is charged."""
         cdef Frame *frame = frame_new(self.cache.pool, size)
         if frame == NULL:
             raise MemoryError()
@@ -284,7 +283,7 @@ cdef class CacheProbe:
 
     @property
     def pool_bytes(self):
-        """Memory that pooled frames have from the system."""
+        """Memory that the frame pool has mapped."""
         return self.cache.pool.chunk_count * HUGE_PAGE_BYTES if self.cache.pool != NULL else 0
 
     @property

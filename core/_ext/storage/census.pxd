@@ -1,5 +1,5 @@
-# How many objects of each kind are alive: counted in the invariants build (PHANTOMDB_DEBUG), and nothing at all in
-# others, where the compiler sees an empty function. Called where a kind's memory is taken and where it is given back.
+# Counts of live objects by kind, updated wherever such an object is allocated or freed. Only the invariants build
+# (PHANTOMDB_DEBUG) counts; in other builds the compiler sees empty functions.
 from libc.stdint cimport uint64_t
 
 cdef extern from *:

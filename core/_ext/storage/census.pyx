@@ -1,7 +1,7 @@
 """How many objects of each kind are alive, for the invariants build.
 
-C memory has no garbage collector to complain. A kind whose count is not back at zero when the last
-database is gone is a leak, or, below zero, memory given back twice.
+C memory has no garbage collector to report errors. After the last database is closed, a positive count is a leak and a
+negative one a double free.
 """
 from libc.stdint cimport int64_t, uint64_t
 

@@ -1,1 +1,1 @@
-"""What open transactions at "read committed" keep others from committing. Only other extensions use it."""
+"""The locks of open transactions at "read committed". Only other extensions use this module."""

@@ -1,4 +1,4 @@
-"""What open transactions at "read committed" keep others from committing (claims.pxd)."""
+"""The locks of open transactions at "read committed" (claims.pxd)."""
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
@@ -12,7 +12,7 @@ from .read_set cimport (read_set_add_key, read_set_begin_range, read_set_free, r
                         read_set_key, read_set_key_count, read_set_new, read_set_range, read_set_range_count)
 from .status cimport CONFLICT, INVALID, NO_OFFSET, fail
 
-cdef size_t NO_LIMIT = <size_t> 1 << 40                 # what is claimed was written: that has limits of its own
+cdef size_t NO_LIMIT = <size_t> 1 << 40                 # claims stem from reads and writes, which have their own limits
 
 
 cdef Claims *claims_new(uint64_t number) noexcept nogil:
@@ -20,10 +20,10 @@ cdef Claims *claims_new(uint64_t number) noexcept nogil:
     if claims == NULL:
         return NULL
     claims.number = number
-    claims.held = read_set_new(NO_LIMIT, NO_LIMIT)
-    claims.needed = read_set_new(NO_LIMIT, NO_LIMIT)
-    claims.kept = read_set_new(NO_LIMIT, NO_LIMIT)
-    if claims.held == NULL or claims.needed == NULL or claims.kept == NULL:
+    claims.exclusive = read_set_new(NO_LIMIT, NO_LIMIT)
+    claims.referenced = read_set_new(NO_LIMIT, NO_LIMIT)
+    claims.shared = read_set_new(NO_LIMIT, NO_LIMIT)
+    if claims.exclusive == NULL or claims.referenced == NULL or claims.shared == NULL:
         claims_free(claims)
         return NULL
     return claims
@@ -31,14 +31,14 @@ cdef Claims *claims_new(uint64_t number) noexcept nogil:
 
 cdef void claims_free(Claims *claims) noexcept nogil:
     if claims != NULL:
-        read_set_free(claims.held)
-        read_set_free(claims.needed)
-        read_set_free(claims.kept)
+        read_set_free(claims.exclusive)
+        read_set_free(claims.referenced)
+        read_set_free(claims.shared)
         free(claims)
 
 
-# Whether one of the claimed ranges has all of [start, stop).
-cdef bint _has_all(const ReadSet *keys, const char *start, size_t start_size, const char *stop,
+# Whether one of the claimed ranges contains all of [start, stop).
+cdef bint _covers_range(const ReadSet *keys, const char *start, size_t start_size, const char *stop,
                    size_t stop_size) noexcept nogil:
     cdef const char *key
     cdef const char *last
@@ -51,25 +51,25 @@ cdef bint _has_all(const ReadSet *keys, const char *start, size_t start_size, co
     return False
 
 
-# A key that is kept as it was read, as FOR UPDATE does, may have been written by another one that has yet to commit.
+# CONFLICT if an uncommitted transaction has written the key that this one wants to lock, as FOR UPDATE does.
 cdef int _check_unwritten(const Claims *first, const Claims *own, const char *key, size_t key_size) noexcept nogil:
     cdef const Claims *claims = first
     cdef uint64_t hash_value = key_hash(key, key_size)
     while claims != NULL:
-        if claims != own and read_set_has_key(claims.held, key, key_size, hash_value):
-            return fail(CONFLICT, "another transaction, which has not ended, has changed a row that this one keeps; "
+        if claims != own and read_set_has_key(claims.exclusive, key, key_size, hash_value):
+            return fail(CONFLICT, "another open transaction has changed a row that this one locks; "
                         "run it again", NULL, claims.number)
         claims = claims.next
     return 0
 
 
-# Whether the range has the key and no other.
+# Whether the range contains exactly this key.
 cdef inline bint _is_one_key(const char *key, size_t key_size, const char *stop, size_t stop_size) noexcept nogil:
     return stop != NULL and stop_size == key_size + 1 and stop[key_size] == 0 and memcmp(stop, key, key_size) == 0
 
 
-# All that was read is as it will be: nobody who has yet to commit has written to it. From now on nobody does.
-cdef int _keep(const Claims *first, Claims *own, const ReadSet *reads) noexcept nogil:
+# Adds the reads as shared claims, after checking that no uncommitted transaction has written to them.
+cdef int _share_reads(const Claims *first, Claims *own, const ReadSet *reads) noexcept nogil:
     cdef const Claims *claims = first
     cdef const char *key
     cdef const char *stop
@@ -85,20 +85,20 @@ cdef int _keep(const Claims *first, Claims *own, const ReadSet *reads) noexcept 
     while claims != NULL:
         for i in range(read_set_range_count(reads) if claims != own else 0):
             read_set_range(reads, i, &key, &key_size, &stop, &stop_size)
-            if _is_range_claimed(claims.held, key, key_size, stop, stop_size):
-                return fail(CONFLICT, "another transaction, which has not ended, has changed rows that this one keeps; "
+            if _is_range_claimed(claims.exclusive, key, key_size, stop, stop_size):
+                return fail(CONFLICT, "another open transaction has changed rows that this one locks; "
                             "run it again", NULL, claims.number)
         claims = claims.next
     for i in range(read_set_key_count(reads)):
         if status == 0:
             read_set_key(reads, i, &key, &key_size, &hash_value, &slot)
-            if not read_set_has_key(own.kept, key, key_size, hash_value):
-                status = read_set_add_key(own.kept, key, key_size, hash_value, slot)
+            if not read_set_has_key(own.shared, key, key_size, hash_value):
+                status = read_set_add_key(own.shared, key, key_size, hash_value, slot)
     for i in range(read_set_range_count(reads)):
         if status == 0:
             read_set_range(reads, i, &key, &key_size, &stop, &stop_size)
-            if not _has_all(own.kept, key, key_size, stop, stop_size):
-                status = read_set_begin_range(own.kept, key, key_size, stop, stop_size, &index)
+            if not _covers_range(own.shared, key, key_size, stop, stop_size):
+                status = read_set_begin_range(own.shared, key, key_size, stop, stop_size, &index)
     return status
 
 
@@ -112,8 +112,8 @@ cdef int claims_add(const Claims *first, Claims *claims, const ReadSet *reads, c
     cdef uint64_t hash_value
     cdef uint32_t slot
     cdef Operation operation
-    cdef int status = _keep(first, claims, reads) if claims.keeps_reads else 0
-    for i in range(read_set_range_count(reads) if not claims.keeps_reads else 0):
+    cdef int status = _share_reads(first, claims, reads) if claims.locks_reads else 0
+    for i in range(read_set_range_count(reads) if not claims.locks_reads else 0):
         read_set_range(reads, i, &key, &key_size, &stop, &stop_size)
         if _is_one_key(key, key_size, stop, stop_size):
             status = _check_unwritten(first, claims, key, key_size)
@@ -124,27 +124,27 @@ cdef int claims_add(const Claims *first, Claims *claims, const ReadSet *reads, c
         if p == NULL:
             return fail(INVALID, "malformed batch", NULL, <uint64_t> NO_OFFSET)
         if operation.kind == KIND_RANGE_DELETE:
-            status = read_set_begin_range(claims.held, operation.key, operation.key_size, operation.value,
+            status = read_set_begin_range(claims.exclusive, operation.key, operation.key_size, operation.value,
                                           operation.value_size, &index)
         else:
-            status = read_set_add_key(claims.held, operation.key, operation.key_size,
+            status = read_set_add_key(claims.exclusive, operation.key, operation.key_size,
                                       key_hash(operation.key, operation.key_size), operation.slot)
-    if claims.keeps_reads:
+    if claims.locks_reads:
         return status
     for i in range(read_set_range_count(reads)):
         if status == 0:
             read_set_range(reads, i, &key, &key_size, &stop, &stop_size)
-            if not _has_all(claims.held, key, key_size, stop, stop_size):
-                status = read_set_begin_range(claims.held, key, key_size, stop, stop_size, &index)
+            if not _covers_range(claims.exclusive, key, key_size, stop, stop_size):
+                status = read_set_begin_range(claims.exclusive, key, key_size, stop, stop_size, &index)
     for i in range(read_set_key_count(reads)):
         if status == 0:
             read_set_key(reads, i, &key, &key_size, &hash_value, &slot)
-            if not read_set_has_key(claims.held, key, key_size, hash_value):
-                status = read_set_add_key(claims.needed, key, key_size, hash_value, slot)
+            if not read_set_has_key(claims.exclusive, key, key_size, hash_value):
+                status = read_set_add_key(claims.referenced, key, key_size, hash_value, slot)
     return status
 
 
-# Whether [start, stop) has a claimed key, or touches a claimed range.
+# Whether [start, stop) contains a claimed key, or overlaps a claimed range.
 cdef bint _is_range_claimed(const ReadSet *keys, const char *start, size_t start_size, const char *stop,
                             size_t stop_size) noexcept nogil:
     cdef const char *key
@@ -165,9 +165,9 @@ cdef bint _is_range_claimed(const ReadSet *keys, const char *start, size_t start
     return False
 
 
-cdef inline bint _keeps(const Claims *claims, const char *key, size_t key_size, uint64_t hash_value) noexcept nogil:
-    return claims.keeps_reads and (read_set_has_key(claims.kept, key, key_size, hash_value)
-                                   or read_set_has_range(claims.kept, key, key_size))
+cdef inline bint _is_shared(const Claims *claims, const char *key, size_t key_size, uint64_t hash_value) noexcept nogil:
+    return claims.locks_reads and (read_set_has_key(claims.shared, key, key_size, hash_value)
+                                   or read_set_has_range(claims.shared, key, key_size))
 
 
 cdef int claims_check(const Claims *first, const Claims *own, const char *payload, size_t size) noexcept nogil:
@@ -184,21 +184,21 @@ cdef int claims_check(const Claims *first, const Claims *own, const char *payloa
             if p == NULL:
                 return fail(INVALID, "malformed batch", NULL, <uint64_t> NO_OFFSET)
             if operation.kind == KIND_RANGE_DELETE:
-                is_claimed = (_is_range_claimed(claims.held, operation.key, operation.key_size, operation.value,
+                is_claimed = (_is_range_claimed(claims.exclusive, operation.key, operation.key_size, operation.value,
                                                 operation.value_size)
-                              or _is_range_claimed(claims.needed, operation.key, operation.key_size, operation.value,
-                                                   operation.value_size)
-                              or _is_range_claimed(claims.kept, operation.key, operation.key_size, operation.value,
+                              or _is_range_claimed(claims.referenced, operation.key, operation.key_size,
+                                                   operation.value, operation.value_size)
+                              or _is_range_claimed(claims.shared, operation.key, operation.key_size, operation.value,
                                                    operation.value_size))
             else:
                 hash_value = key_hash(operation.key, operation.key_size)
-                is_claimed = (read_set_has_key(claims.held, operation.key, operation.key_size, hash_value)
-                              or read_set_has_range(claims.held, operation.key, operation.key_size)
-                              or _keeps(claims, operation.key, operation.key_size, hash_value)
+                is_claimed = (read_set_has_key(claims.exclusive, operation.key, operation.key_size, hash_value)
+                              or read_set_has_range(claims.exclusive, operation.key, operation.key_size)
+                              or _is_shared(claims, operation.key, operation.key_size, hash_value)
                               or (operation.kind == KIND_DELETE and read_set_has_key(
-                                  claims.needed, operation.key, operation.key_size, hash_value)))
+                                  claims.referenced, operation.key, operation.key_size, hash_value)))
             if is_claimed:
-                return fail(CONFLICT, "another transaction, which has not ended, holds a row that this one changes; "
+                return fail(CONFLICT, "another open transaction holds a row that this one changes; "
                             "run it again", NULL, claims.number)
         claims = claims.next
     return 0
@@ -208,9 +208,9 @@ cdef uint64_t claims_holder(const Claims *first, const Claims *own, const char *
     cdef const Claims *claims = first
     cdef uint64_t hash_value = key_hash(key, key_size)
     while claims != NULL:
-        if claims != own and (read_set_has_key(claims.held, key, key_size, hash_value)
-                              or read_set_has_range(claims.held, key, key_size)
-                              or _keeps(claims, key, key_size, hash_value)):
+        if claims != own and (read_set_has_key(claims.exclusive, key, key_size, hash_value)
+                              or read_set_has_range(claims.exclusive, key, key_size)
+                              or _is_shared(claims, key, key_size, hash_value)):
             return claims.number
         claims = claims.next
     return 0

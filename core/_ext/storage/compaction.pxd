@@ -1,10 +1,10 @@
-# Flush and compaction: merges sources into new tables and leaves out what nobody may read any more.
+# Flush and compaction: merges sources into new tables and drops the versions that no reader can see any more.
 from libc.stdint cimport uint32_t, uint64_t
 
 from .platform cimport mutex_t
 from .values cimport ValueLog
 
-cdef struct Bucket:                  # a token bucket, told as the time from which it has tokens again
+cdef struct Bucket:                  # a token bucket, stored as the time at which it has tokens again
     mutex_t mutex
     uint64_t bytes_per_second        # constant; 0: unlimited
     uint64_t free_at_ns              # guarded by mutex; monotonic clock

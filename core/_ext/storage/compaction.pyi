@@ -25,11 +25,11 @@ class _Table(TypedDict):
     value_files: dict[int, int]
 
 class CompactionCancelled(Exception):
-    """The compaction was told to stop; it left nothing behind."""
+    """The compaction was cancelled; it left no files behind."""
 
 @final
 class RateLimiter:
-    """Limits the bytes a second that all compactions sharing it write; 0 is no limit."""
+    """Limits the bytes per second that all compactions sharing it write; 0 is no limit."""
 
     def __init__(self, bytes_per_second: int) -> None: ...
     @property
@@ -40,10 +40,10 @@ class RateLimiter:
 
 @final
 class Cancel:
-    """A flag that stops the compactions it was given to, from any thread."""
+    """A flag that cancels the compactions that it was passed to; any thread may set it."""
 
     def set(self) -> None:
-        """Stop them."""
+        """Cancel the compactions."""
     def is_set(self) -> bool:
         """Whether set() was called."""
 
@@ -58,14 +58,14 @@ class ValueLogHandle:
 
 @final
 class CompactionResult:
-    """What a run made of its sources."""
+    """The outputs and statistics of a run."""
 
     tables: list[_Table]
     """In key order. `largest` is inclusive; see the module's text on range tombstones."""
     garbage: dict[int, int]
     """Value file number -> bytes of its records that no output points to any more."""
     relocated_bytes: int
-    """Bytes of values appended to the value log anew."""
+    """Bytes of values that were appended to the value log again."""
     entries_in: int
     entries_out: int
     bytes_written: int
@@ -83,11 +83,11 @@ def write_tables(file_system: FileSystem, directory: str, sources: list[_Source]
 
     sources: newest first; each a memtable or a list of tables with ascending, disjoint ranges.
     next_number: called with no argument for the number of each output.
-    snapshots, horizon: who still reads. Both are commit timestamps.
+    snapshots, horizon: the commit timestamps that readers may still use.
     deeper: (smallest, largest) of all tables in levels below the one the outputs go to.
     start, stop: only keys in [start, stop), for one of several parts that together make up the whole.
     relocate: numbers of value files whose values go to the current value file of `values`.
-    forget_ts: timestamps may become 0. Not where range tombstones are known that are not among the sources.
+    forget_ts: timestamps may become 0. Must be False if there are range tombstones outside the sources.
 
-    Raises CompactionCancelled after `cancel.set()`. When anything is raised, no output is left.
+    Raises CompactionCancelled after `cancel.set()`. Any exception removes all outputs.
     """

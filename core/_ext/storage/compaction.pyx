@@ -1,9 +1,9 @@
-"""Flush and compaction: several sorted sources become new tables, without what nobody may read any more.
+"""Flush and compaction: merges sorted sources into new tables, dropping versions that no reader can see any more.
 
-What must stay is told in retention.pyx: versions that a reader can still see.
+retention.pyx decides which versions to keep.
 
-Outputs are cut between keys, at `target_bytes`. A range tombstone that lies over the cut is cut too, just
-after the last key before it, so that no two outputs overlap:
+Outputs are cut between keys, at `target_bytes`. A range tombstone that spans the cut is cut too, just after the last
+key before it, so that no two outputs overlap:
 
     tombstone        [-----------------------------------)
     outputs      a   b   c   f | g   h   m | p  q
@@ -11,14 +11,12 @@ after the last key before it, so that no two outputs overlap:
                                [-----------)
                                            [-------------)
 
-The bounds of a table are inclusive and a tombstone's end is not, so an output that was cut after f has
-the bound f. Where nothing is cut the bound is the tombstone's end itself, one key too far, which is why
-whoever picks tables must take bounds that touch for an overlap. Compactions split in parts by `start` and
-`stop` cut tombstones in the same manner, after the last key any source has before the bound: each part
-finds that key by itself and so agrees with its neighbour.
+The bounds of a table are inclusive and a tombstone's end is not, so an output that was cut after f has the bound f.
+Without a cut, the bound is the tombstone's end itself, which is one key too far; the picker must therefore treat
+touching bounds as an overlap. Compactions split into parts by `start` and `stop` cut tombstones in the same way, after
+the last key that any source has before the bound: each part finds that key by itself and so agrees with its neighbour.
 
-One class, _Job, holds the state of a run; all of its work happens without the GIL except for naming an
-output and writing down what became of it.
+_Job holds the state of a run. It takes the GIL only to name an output and to record its summary.
 """
 cimport cython
 import os
@@ -52,15 +50,15 @@ cdef enum:
     ENTRIES_PER_CANCEL_CHECK = 1024
     LIMITER_GRAIN_BYTES = 64 * 1024
     LIMITER_BURST_NS = 100 * 1000 * 1000     # an idle limiter saves up this much time
-    LIMITER_SLEEP_US = 20 * 1000             # at a time, so that a cancel is seen
-    CANCELLED = -1000                        # beside the numbers of Status
+    LIMITER_SLEEP_US = 20 * 1000             # per sleep, so that a cancellation is noticed
+    CANCELLED = -1000                        # distinct from all values of Status
 
 
 class CompactionCancelled(Exception):
-    """The compaction was told to stop; it left nothing behind."""
+    """The compaction was cancelled; it left no files behind."""
 
 
-# ---------------------------------------------------------------------------- what a run can be given
+# ---------------------------------------------------------------------------- arguments of a run
 
 cdef int bucket_take(Bucket *bucket, uint64_t size, const uint32_t *cancelled) noexcept nogil:
     cdef uint64_t now, free_at, wait_us
@@ -84,7 +82,7 @@ cdef int bucket_take(Bucket *bucket, uint64_t size, const uint32_t *cancelled) n
 
 @cython.final
 cdef class RateLimiter:
-    """Limits the bytes a second that all compactions sharing it write; 0 is no limit."""
+    """Limits the bytes per second that all compactions sharing it write; 0 is no limit."""
 
     def __cinit__(self, uint64_t bytes_per_second):
         mutex_init(&self.bucket.mutex)
@@ -107,10 +105,10 @@ cdef class RateLimiter:
 
 @cython.final
 cdef class Cancel:
-    """A flag that stops the compactions it was given to, from any thread."""
+    """A flag that cancels the compactions that it was passed to; any thread may set it."""
 
     def set(self):
-        """Stop them."""
+        """Cancel the compactions."""
         store_u32(&self.flag, 1)
 
     def is_set(self):
@@ -161,7 +159,7 @@ cdef class ValueLogHandle:
 
 @cython.final
 cdef class CompactionResult:
-    """What a run made of its sources."""
+    """The outputs and statistics of a run."""
 
     def __init__(self):
         self.tables = []
@@ -199,7 +197,7 @@ cdef class _Job:
 
     # the current key
     cdef Held key
-    cdef size_t versions_kept        # of it, written to the output
+    cdef size_t versions_kept        # of this key, written to the output
     cdef uint64_t *pending_deletes   # timestamps; written only when an older version stays
     cdef size_t pending_count, pending_capacity
 
@@ -207,11 +205,11 @@ cdef class _Job:
     cdef TableWriter *writer         # NULL: none is open
     cdef const char *path
     cdef uint64_t number
-    cdef uint64_t charged_bytes      # told to the rate limiter
-    cdef Held last_key               # written last to any output
+    cdef uint64_t charged_bytes      # reported to the rate limiter
+    cdef Held last_key               # the last key written to any output
     cdef Held cut                    # tombstones before this are in earlier outputs; data NULL: nothing is cut
 
-    # what came of it
+    # the outcome
     cdef object error                # a Python exception that stopped the run
     cdef list paths                  # of all outputs, finished or not
     cdef CompactionResult result
@@ -296,14 +294,14 @@ cdef class _Job:
         if tombstones and start is not None:
             low = self.after_last_key(start)
         if tombstones and stop is not None:
-            high = self.after_last_key(stop) or b""          # no key at all: tombstones are the next part's
+            high = self.after_last_key(stop) or b""          # without a key, the tombstones belong to the next part
         self.retention = Retention(snapshots, horizon, deeper, joined_tombstones(tombstones, low, high))
         return 0
 
     # ------------------------------------------------------------------------ versions
 
     cdef int take_version(self) noexcept nogil:
-        """Keeps or drops the version the source stands on."""
+        """Keeps or drops the source's current version."""
         cdef const Cursor *source = self.source
         cdef uint64_t ts = source.ts
         cdef int status
@@ -344,7 +342,7 @@ cdef class _Job:
     # ------------------------------------------------------------------------ values
 
     cdef int count_garbage(self, int kind, const char *value, size_t value_size) noexcept nogil:
-        """A pointer was dropped: its record takes up the value file for nothing."""
+        """Counts the value record behind a dropped pointer as garbage."""
         cdef ValuePointer pointer
         cdef Garbage *grown
         cdef size_t i, capacity
@@ -384,7 +382,8 @@ cdef class _Job:
         return low < self.relocate_count and self.relocate[low] == file_number
 
     cdef int relocate_value(self, const char *value, size_t value_size, ValuePointer *moved) noexcept nogil:
-        """1: the value was in a file to be emptied; it was appended anew, and `moved` points there. 0: it stays."""
+        """1: the value's file is to be emptied, so the value was appended again and `moved` points to it. 0: it
+        stays."""
         cdef ValuePointer pointer
         cdef char *grown
         cdef int status
@@ -413,7 +412,7 @@ cdef class _Job:
     # ------------------------------------------------------------------------ outputs
 
     cdef int write(self, uint64_t ts, int kind, const char *value, size_t value_size) noexcept nogil:
-        """Writes a version of the current key; before the first one, an output that is full is ended."""
+        """Writes a version of the current key. A full output is finished before the key's first version."""
         cdef ValuePointer moved
         cdef int status = 0
         if self.versions_kept == 0:
@@ -443,7 +442,7 @@ cdef class _Job:
     cdef int throttle(self, uint64_t written_bytes, uint64_t grain_bytes) noexcept nogil:
         cdef uint64_t size
         if (self.bucket == NULL or written_bytes < self.charged_bytes + grain_bytes
-                or written_bytes == UINT64_MAX):         # the writer says "finish me", not a size
+                or written_bytes == UINT64_MAX):         # not a size: the table must be finished
             return 0
         size = written_bytes - self.charged_bytes
         self.charged_bytes = written_bytes
@@ -480,7 +479,7 @@ cdef class _Job:
         return compare_keys(piece.start, piece.start_size, piece.stop, piece.stop_size) < 0
 
     cdef int finish_output(self, bint last) noexcept nogil:
-        """Gives the output its tombstones and ends it. `last`: all tombstones to come go in here."""
+        """Adds the output's tombstones and finishes it. `last`: it takes all remaining tombstones."""
         cdef RangeTombstone piece
         cdef TableSummary summary
         cdef const char *largest = NULL
@@ -551,7 +550,7 @@ cdef class _Job:
         return status
 
     cdef int discard(self) except -1:
-        """Removes every output; a file that cannot be removed is left for the next open to find."""
+        """Removes every output; if a file cannot be removed, the next open removes it."""
         cdef const char *path
         table_writer_free_if(self.writer)
         self.writer = NULL
@@ -590,10 +589,10 @@ def _source_tombstones(source):
                                 load_u32(&memtable.memtable.tombstone_count))
     if not isinstance(source, list):
         raise TypeError(f"a source is a MemtableHandle or a list of TableHandle, not {type(source).__name__}")
-    found = []
+    tombstones = []
     for table in source:
-        found += _copy_tombstones(table.table.tombstones, table.table.tombstone_count)
-    return found
+        tombstones += _copy_tombstones(table.table.tombstones, table.table.tombstone_count)
+    return tombstones
 
 
 def write_tables(FileSystem file_system not None, str directory not None, list sources not None, *, next_number,
@@ -605,14 +604,14 @@ def write_tables(FileSystem file_system not None, str directory not None, list s
 
     sources: newest first; each a MemtableHandle or a list of TableHandle with ascending, disjoint ranges.
     next_number: called with no argument for the number of each output.
-    snapshots, horizon: who still reads; see the module's text. Both are commit timestamps.
+    snapshots, horizon: the commit timestamps that readers may still use (retention.pyx).
     deeper: (smallest, largest) of all tables in levels below the one the outputs go to.
     start, stop: only keys in [start, stop), for one of several parts that together make up the whole.
     relocate: numbers of value files whose values go to the current value file of `values`.
-    forget_ts: timestamps may become 0 (retention.pyx). Not where range tombstones are known that are not among the
-        sources: a key's timestamp tells that it is newer.
+    forget_ts: timestamps may become 0 (retention.pyx). Must be False if there are range tombstones outside the
+        sources: only its timestamp shows that a key is newer than those.
 
-    Raises CompactionCancelled after `cancel.set()`. When anything is raised, no output is left.
+    Raises CompactionCancelled after `cancel.set()`. Any exception removes all outputs.
     """
     cdef uint64_t started_ns = monotonic_ns()
     cdef _Job job = _Job()

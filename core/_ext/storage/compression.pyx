@@ -1,8 +1,8 @@
 """LZ4 without Python in between.
 
-The `lz4` package carries the LZ4 library inside its extension module and exports its C functions.
-We take the two we need from there by name, so that blocks are compressed without the GIL and no
-development headers are needed; a system `liblz4` is the second choice.
+The `lz4` package contains the LZ4 library in its extension module and exports its C functions. We look up the two that
+we need by name, so that blocks are compressed without the GIL and no development headers are needed. A system `liblz4`
+is the fallback.
 """
 import importlib.machinery
 import importlib.util

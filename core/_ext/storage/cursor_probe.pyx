@@ -1,9 +1,9 @@
-"""Cursors driven from Python, move by move: how tests and debugging sessions look at merges and reads.
+"""Cursors driven from Python, move by move, so that tests and debuggers can inspect merges and reads.
 
-A source is a list of (key, ts, kind, value) rows in memory. Its cursor is stricter than the real
-ones: the row it stood on is overwritten as soon as it moves, so that whoever keeps a borrowed row too
-long reads rubbish; it counts its moves, so that a test can tell a seek from a thousand steps; and
-after `fail_after` moves it fails, so that every path of errors can be walked.
+A source is a list of (key, ts, kind, value) rows in memory. Its cursor is stricter than the real ones. Each move
+overwrites the previous row, so that code which keeps a borrowed row too long reads garbage. The cursor counts its
+moves, so that a test can tell a seek from a thousand steps. It fails after `fail_after` moves, so that tests can reach
+every error path.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING
@@ -21,7 +21,7 @@ cdef enum:
 
 
 cdef struct ArrayRow:
-    const char *key                  # both in Python objects that the probe keeps
+    const char *key                  # key and value point into Python objects that the probe keeps
     const char *value
     uint32_t key_size
     uint32_t value_size
@@ -38,14 +38,14 @@ cdef struct ArrayCursor:
     size_t count
     size_t at                        # `count` when not on a row
     Tally *tally
-    char *shown                      # copy of the current row's key and value
-    size_t shown_size
+    char *row_copy                   # copy of the current row's key and value
+    size_t row_copy_size
 
 
-cdef int _show(ArrayCursor *cursor, size_t at) noexcept nogil:
-    """Stands on row `at`; `count` or beyond (also -1, as an unsigned number) is the end."""
+cdef int _move_to(ArrayCursor *cursor, size_t at) noexcept nogil:
+    """Moves to row `at`; `count` or beyond (including -1, as an unsigned number) is the end."""
     cdef ArrayRow *row = cursor.rows + at
-    memset(cursor.shown, 0xDD, cursor.shown_size)
+    memset(cursor.row_copy, 0xDD, cursor.row_copy_size)
     cursor.row.ts = <uint64_t> 0xDDDDDDDDDDDDDDDD
     cursor.at = cursor.count
     cursor.tally.moves += 1
@@ -54,10 +54,10 @@ cdef int _show(ArrayCursor *cursor, size_t at) noexcept nogil:
     if at >= cursor.count:
         return 0
     cursor.at = at
-    memcpy(cursor.shown, row.key, row.key_size)
-    memcpy(cursor.shown + row.key_size, row.value, row.value_size)
-    cursor.row.key = cursor.shown
-    cursor.row.value = cursor.shown + row.key_size
+    memcpy(cursor.row_copy, row.key, row.key_size)
+    memcpy(cursor.row_copy + row.key_size, row.value, row.value_size)
+    cursor.row.key = cursor.row_copy
+    cursor.row.value = cursor.row_copy + row.key_size
     cursor.row.key_size = row.key_size
     cursor.row.value_size = row.value_size
     cursor.row.ts = row.ts
@@ -77,22 +77,22 @@ cdef size_t _first_at_least(ArrayCursor *cursor, const char *key, size_t key_siz
 
 
 cdef int _array_seek_first(Cursor *self) noexcept nogil:
-    return _show(<ArrayCursor *> self, 0)
+    return _move_to(<ArrayCursor *> self, 0)
 
 cdef int _array_seek_last(Cursor *self) noexcept nogil:
-    return _show(<ArrayCursor *> self, (<ArrayCursor *> self).count - 1)
+    return _move_to(<ArrayCursor *> self, (<ArrayCursor *> self).count - 1)
 
 cdef int _array_seek(Cursor *self, const char *key, size_t key_size) noexcept nogil:
-    return _show(<ArrayCursor *> self, _first_at_least(<ArrayCursor *> self, key, key_size))
+    return _move_to(<ArrayCursor *> self, _first_at_least(<ArrayCursor *> self, key, key_size))
 
 cdef int _array_seek_before(Cursor *self, const char *key, size_t key_size) noexcept nogil:
-    return _show(<ArrayCursor *> self, _first_at_least(<ArrayCursor *> self, key, key_size) - 1)
+    return _move_to(<ArrayCursor *> self, _first_at_least(<ArrayCursor *> self, key, key_size) - 1)
 
 cdef int _array_next(Cursor *self) noexcept nogil:
-    return _show(<ArrayCursor *> self, (<ArrayCursor *> self).at + 1)
+    return _move_to(<ArrayCursor *> self, (<ArrayCursor *> self).at + 1)
 
 cdef int _array_previous(Cursor *self) noexcept nogil:
-    return _show(<ArrayCursor *> self, (<ArrayCursor *> self).at - 1)
+    return _move_to(<ArrayCursor *> self, (<ArrayCursor *> self).at - 1)
 
 cdef int _array_next_key(Cursor *self) noexcept nogil:
     cdef ArrayCursor *cursor = <ArrayCursor *> self
@@ -100,11 +100,11 @@ cdef int _array_next_key(Cursor *self) noexcept nogil:
     while at + 1 < cursor.count and compare_keys(cursor.rows[at + 1].key, cursor.rows[at + 1].key_size, self.key,
                                                  self.key_size) == 0:
         at += 1
-    return _show(cursor, at + 1)
+    return _move_to(cursor, at + 1)
 
 cdef void _array_free(Cursor *self) noexcept nogil:
     free((<ArrayCursor *> self).rows)
-    free((<ArrayCursor *> self).shown)
+    free((<ArrayCursor *> self).row_copy)
     free(self)
 
 
@@ -129,9 +129,9 @@ cdef Cursor *_array_cursor(list rows, Tally *tally) except? NULL:
         row.value_size = <uint32_t> len(value)
         row.ts = ts
         row.kind = kind
-        if row.key_size + row.value_size > cursor.shown_size:
-            cursor.shown_size = row.key_size + row.value_size
-    cursor.shown = <char *> malloc(cursor.shown_size + KEY_SLACK_BYTES)
+        if row.key_size + row.value_size > cursor.row_copy_size:
+            cursor.row_copy_size = row.key_size + row.value_size
+    cursor.row_copy = <char *> malloc(cursor.row_copy_size + KEY_SLACK_BYTES)
     cursor.row.seek_first = _array_seek_first
     cursor.row.seek_last = _array_seek_last
     cursor.row.seek = _array_seek
@@ -220,21 +220,21 @@ def read_rows(list sources not None, uint64_t snapshot, *, tombstones=(), bytes 
     cdef Tally tally
     cdef ReadCursor *reader
     cdef RangeTombstone *ranges
-    cdef list kept = list(tombstones), rows = []
+    cdef list deletes = list(tombstones), rows = []
     cdef bytes low, high
     cdef Py_ssize_t i
     cdef int moved
     tally.moves = 0
     tally.fail_after = <uint64_t> NO_LIMIT if fail_after is None else fail_after
-    ranges = <RangeTombstone *> malloc((len(kept) + 1) * sizeof(RangeTombstone))
-    for i in range(len(kept)):
-        low, high, ts = kept[i]
+    ranges = <RangeTombstone *> malloc((len(deletes) + 1) * sizeof(RangeTombstone))
+    for i in range(len(deletes)):
+        low, high, ts = deletes[i]
         ranges[i].start = low
         ranges[i].start_size = <uint32_t> len(low)
         ranges[i].stop = high
         ranges[i].stop_size = <uint32_t> len(high)
         ranges[i].ts = ts
-    reader = read_cursor_new(_merged(sources, &tally), snapshot, ranges, len(kept),
+    reader = read_cursor_new(_merged(sources, &tally), snapshot, ranges, len(deletes),
                              NULL if start is None else PyBytes_AS_STRING(start), 0 if start is None else len(start),
                              NULL if stop is None else PyBytes_AS_STRING(stop), 0 if stop is None else len(stop),
                              reverse)

@@ -1,13 +1,12 @@
-# The engine: current view, commit path, snapshots, and the doors through which background work
-# (plain Python in core/) exchanges views. Keyspaces, scans and transactions stand on it.
+# The engine: the current view, the commit path and snapshots. Keyspaces, scans and transactions are built on it;
+# background work (plain Python in core/storage/) replaces views through control.pyx.
 #
 #   commit:   commit_mutex [ room in memtable? -> next ts -> validate reads -> append to log -> memtable ]
 #             durability "commit": wait for the log to be on disk (shared fdatasync)  -> visible_ts
 #   read:     guard_enter -> view -> visible_ts -> ... -> guard_exit          (no lock)
 #
-# Lock order: commit_mutex, then snapshot_mutex or work_mutex. A thread that may wait for a lock, or for
-# a file of a bridged file system, does so without the GIL; a lock is taken with the GIL held only
-# after a successful trylock.
+# Lock order: commit_mutex, then snapshot_mutex or work_mutex. A thread releases the GIL before it may wait for a lock
+# or for a file of a bridged file system; with the GIL, it takes a lock only by trylock.
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
@@ -30,12 +29,12 @@ from .watermarks cimport Watermarks
 cdef enum Durability:
     DURABILITY_NONE = 0              # handed to the operating system: survives kill -9
     DURABILITY_INTERVAL = 1          # the same, and synced by a background thread
-    DURABILITY_COMMIT = 2            # on disk before the answer
+    DURABILITY_COMMIT = 2            # on disk before the commit returns
 
 cdef enum WorkFlag:                  # why the background threads are woken
     WORK_FLUSH = 1                   # an immutable memtable waits
     WORK_COMPACT = 2
-    WORK_LOG = 4                     # the log could use a spare segment
+    WORK_LOG = 4                     # the log needs a spare segment
     WORK_STOP = 8
 
 cdef enum:
@@ -49,7 +48,7 @@ cdef struct Validation:
     uint64_t since                   # the transaction's snapshot
     ReadSet *reads                   # serializable: what it read. NULL: nothing to check
     bint written_keys                # snapshot isolation: the keys it writes
-    Claims *own                      # "read committed": what it holds itself; NULL: nothing
+    Claims *own                      # "read committed": the transaction's own claims, or NULL
 
 cdef class Engine:
     # constant after construction
@@ -62,14 +61,15 @@ cdef class Engine:
     cdef Log *log
     cdef uint32_t partition_count
     cdef uint64_t memtable_bytes                 # capacity of one memtable
-    cdef uint64_t cache_bytes                    # what the cache has when all memtables are in use
+    cdef uint64_t cache_bytes                    # the cache's budget when all memtables are in use
     cdef uint64_t log_segment_bytes
     cdef int durability
     cdef size_t value_threshold
     cdef uint64_t value_file_bytes
-    cdef RunFolder run_folder                    # what transactions write beyond their memory
+    cdef RunFolder run_folder                    # where transactions spill their writes
     cdef bytes run_path
-    # (transaction) -> commit timestamp, or None: in conflict. How one with runs commits; a weak reference to it.
+    # A weak reference to the callback that commits a spilled transaction: (transaction) -> commit timestamp, or None on
+    # a conflict.
     cdef public object installer
     cdef const uint32_t *fork_counter            # differs from fork_stamp in a child process
     cdef uint32_t fork_stamp
@@ -79,23 +79,23 @@ cdef class Engine:
     cdef uint32_t closed
     cdef uint32_t failed                         # writing stopped (a sync failed)
     cdef uint64_t next_file_number
-    cdef uint32_t value_turn                     # 0 or 1: for who begins to write values now
-    cdef uint32_t value_writers[2]               # of each turn: appended a value, not yet committed
+    cdef uint32_t value_turn                     # 0 or 1: the turn that new value writers join
+    cdef uint32_t value_writers[2]               # per turn: writers with uncommitted values
     cdef uint32_t watchers                       # open change feeds: commits wake them
     cdef uint64_t delay_ns_per_kib               # back-pressure, set by the background policy
     cdef uint32_t stopped                        # back-pressure: writers wait
     # guarded by commit_mutex
     cdef mutex_t commit_mutex
-    cdef uint64_t value_floors[2]                # of each turn: its writers append to no older value file
+    cdef uint64_t value_floors[2]                # per turn: the oldest value file that its writers append to
     cdef condition_t room_condition              # a memtable was flushed, or back-pressure eased
     cdef uint64_t last_ts
     cdef uint64_t delay_debt_ns
-    cdef uint32_t finishing                      # atomic; commits between commit() and the end of their waiting
-    cdef uint64_t log_segment                    # where the last record went
+    cdef uint32_t finishing                      # atomic; commits between commit() and the end of finish_commit()
+    cdef uint64_t log_segment                    # the segment of the last record
     cdef int background_status                   # < 0: background work fails with this status
-    cdef bint frozen                             # commits wait (an ingest installs its tables) or are another node's
-    cdef Claims *claims                          # of all open transactions that have some
-    cdef Gaps *gaps                              # where there is nothing any more; never NULL
+    cdef bint frozen                             # commits wait (an ingest installs its tables), or another node leads
+    cdef Claims *claims                          # the list of all open transactions' claims
+    cdef Gaps *gaps                              # key ranges known to be empty; never NULL
     cdef Watermarks watermarks                   # how old the rows of some ranges are at most
     cdef uint64_t commits                        # statistics, as the next two
     cdef uint64_t bytes_written
@@ -105,7 +105,7 @@ cdef class Engine:
     cdef uint64_t *snapshots                     # open snapshot timestamps, unordered
     cdef size_t snapshot_count
     cdef size_t snapshot_capacity
-    cdef uint64_t gc_floor_ts                    # versions older than what it sees may be gone
+    cdef uint64_t gc_floor_ts                    # older snapshots may miss versions
     # guarded by work_mutex
     cdef mutex_t work_mutex
     cdef condition_t work_condition
@@ -120,18 +120,18 @@ cdef class Engine:
     cdef bint _is_flushed(self, uint32_t partition, uint64_t ts) noexcept nogil
     cdef int _commit_locked(self, const char *payload, size_t size, Validation *validation, bint may_wait,
                             uint64_t *commit_ts, uint64_t *end_lsn) noexcept nogil
-    # while replaying the log: its last record that is in tables already, by partition
+    # while replaying the log: per partition, the timestamp of the last record that is already in tables
     cdef uint64_t *flushed_ts
-    # value files met while replaying the log; guarded by commit_mutex
+    # value files referenced by the replayed log; guarded by commit_mutex
     cdef uint64_t *replayed_values
     cdef size_t replayed_value_count
-    cdef ErrorDetail missing_value               # what is wrong with the value that ended the replay, if one did
-    # (timestamp, first, last internal key) of each ingest since opening, oldest first: what the log lacks and a feed
-    # must take from the tables. Each is here before its timestamp is visible.
+    cdef ErrorDetail missing_value               # the error of the value that ended the replay, if any
+    # (timestamp, first, last internal key) of each ingest since opening, oldest first. The log lacks these batches, so
+    # a feed reads them from the tables. Each is listed before its timestamp becomes visible.
     cdef readonly list ingests
-    # NULL: it stands alone. Else its commits wait for a majority (replication.pyx)
+    # NULL unless the engine is replicated; then commits wait for a majority (replication.pyx)
     cdef Quorum *quorum
-    # (odd timestamp, bytes) of the marks that were met while replaying the log, for replication.pyx
+    # (odd timestamp, bytes) of the marks in the replayed log, for replication.pyx
     cdef list marks
 
     # 0, or why the engine cannot be used: CLOSED or FORKED
@@ -145,28 +145,28 @@ cdef class Engine:
                     uint64_t *commit_ts, uint64_t *end_lsn) noexcept nogil
     # Durability "commit": waits until the log is on disk up to `end_lsn`, then makes `commit_ts` visible.
     cdef int finish_commit(self, uint64_t commit_ts, uint64_t end_lsn) noexcept nogil
-    # The end of a statement at "read committed": validates it, as commit() does, and adds what it rests on to its
-    # transaction's claims. CONFLICT: nothing has happened; the detail's offset is the number of the transaction that
-    # holds something of it, NO_OFFSET when others have changed what it has seen.
+    # Ends a statement at "read committed": validates it as commit() does, and adds its reads and writes to the
+    # transaction's claims. On CONFLICT nothing has happened, and the error detail's offset is the number of the
+    # transaction with a conflicting claim, or NO_OFFSET if others have changed what the statement read.
     cdef int settle(self, Validation *validation, const char *payload, size_t size) noexcept nogil
-    # The two halves of that, for who has more writes than one payload. What is held may stay so when it fails.
+    # The two halves of settle(), for writes that exceed one payload. Claims may remain after a failure.
     cdef int check_writes(self, Validation *validation, const char *payload, size_t size) noexcept nogil
     cdef int hold(self, Claims *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil
     cdef int _check_locked(self, Validation *validation, const char *payload, size_t size) noexcept nogil
     cdef int _hold_locked(self, Claims *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil
-    # Remembers a gap that a reader has found, if nothing has been written there since, and nobody commits just now.
+    # Records a gap that a reader has found, unless it was written to since or a commit is in progress.
     cdef void learn_gap(self, Dead *dead) noexcept nogil
-    # Gives claims up, at the end of their transaction, and frees them.
+    # Releases and frees a transaction's claims at its end.
     cdef void release(self, Claims *claims) noexcept nogil
-    # Waits as back-pressure demands for `size` bytes just written; no lock held, no GIL.
+    # Sleeps as long as back-pressure demands for earlier writes; called without locks and without the GIL.
     cdef void pay_delay(self) noexcept nogil
     # Registers a snapshot at `at_ts`, or at the newest timestamp when at_ts is 0.
     cdef int open_snapshot(self, uint64_t at_ts, uint64_t *ts) noexcept nogil
     cdef void close_snapshot(self, uint64_t ts) noexcept nogil
-    # Whether compactions may have removed what was written since `ts`, or the time at which it was: nobody holds it.
+    # Whether compactions may have removed writes after `ts`, or their timestamps, because no snapshot protects them.
     cdef bint has_forgotten(self, uint64_t ts) noexcept nogil
-    # Around writing values to the value log and the commit that points to them: their files stay until then.
-    # Gives the turn to end with; ending none (0) is fine.
+    # These two calls enclose appending to the value log and the commit that points to the values, and keep the value
+    # files from being removed meanwhile. begin_values() returns the turn to pass to end_values(), which ignores 0.
     cdef uint32_t begin_values(self) noexcept nogil
     cdef void end_values(self, uint32_t turn) noexcept nogil
     cdef void wake(self, uint32_t flags) noexcept nogil

@@ -12,16 +12,16 @@ class Engine:
                 value_file_bytes: int, log_segment_bytes: int, next_file_number: int, last_ts: int,
                 gc_floor_ts: int) -> Self: ...
     installer: Callable[[], Callable[[Any], int | None] | None]
-    """A weak reference to what commits a transaction that has written more than its memory takes."""
+    """A weak reference to the callback that commits a transaction whose writes have spilled to disk."""
     @property
     def file_system(self) -> FileSystem:
-        """Where its files are."""
+        """The file system of its files."""
     @property
     def directory(self) -> str:
         """The folder of its files."""
     @property
     def ingests(self) -> list[tuple[int, bytes, bytes]]:
-        """(timestamp, first key, last key) of each batch added past the log, oldest first; feeds need them."""
+        """(timestamp, first key, last key) of each batch that bypassed the log, oldest first; feeds need them."""
     def holder(self, key: bytes, other_than: int = 0) -> int:
         """The number of an open transaction at "read committed" that holds an internal key; 0: none does."""
 
@@ -36,6 +36,7 @@ class Engine:
     def collectable(self, retention_ms: int, old_ts: int) -> tuple[list[int], int]:
         """(sorted open snapshots, horizon): what a compaction that starts now must keep."""
     def refuse(self) -> None:
-        """From here on every call raises DatabaseClosed; background work may still finish."""
+        """Makes every further call raise DatabaseClosed; background work may still finish."""
     def close(self, remove_log: bool) -> None:
-        """Waits for those inside and closes the log; `remove_log`: every write is in a table."""
+        """Refuses further use, waits for calls in progress, and closes the log. `remove_log`: every write is in a
+        table."""

@@ -1,13 +1,14 @@
 """The engine: one log, one cache and one view over all partitions; commits, snapshots, exchange of views.
 
-Why readers need no lock. All that a read touches hangs on one pointer, the view. A reader announces itself
-(guard.pxd), loads the view and then the newest visible timestamp, in this order: a view installed by a compaction may
-lack versions that only readers older than its horizon could see, and a timestamp loaded later is no older.
+Readers need no lock, because everything that a read touches is reached through one pointer, the view. A reader enters
+the guard (guard.pxd), loads the view, and only then loads the newest visible timestamp. The order matters: a view
+installed by a compaction may lack versions that only readers older than its horizon could see, and a timestamp loaded
+after the view is never older than that horizon.
 
-Why a commit is atomic. Its writes are one log record and carry one timestamp, larger than any that a reader may use
-until `visible_ts` moves; it moves when they are all in the memtables and, in durability "commit", on disk. Commits are
-validated and stamped one at a time under the commit lock: that order is the serial order. The waiting for the disk
-happens outside the lock, shared by all who wait.
+A commit is atomic, because its writes are one log record and carry one timestamp, which no reader may use until
+`visible_ts` advances. That happens when all writes are in the memtables and, in durability "commit", on disk. Commits
+are validated and stamped one at a time under the commit lock, which defines the serial order. They wait for the disk
+outside the lock, and share one sync.
 """
 cimport cython
 from libc.stdint cimport uint32_t, uint64_t
@@ -58,7 +59,7 @@ cdef uint64_t _next_number(void *context) noexcept nogil:
     return add_u64(<uint64_t *> context, 1)
 
 
-@cython.no_gc_clear                  # its end needs the file system, also inside a dying cycle
+@cython.no_gc_clear                  # __dealloc__ needs the file system, even in a garbage cycle
 cdef class Engine:
     def __cinit__(self, FileSystem file_system not None, str directory not None, *, uint32_t partitions,
                   uint64_t memtable_bytes, uint64_t cache_bytes, size_t block_bytes, uint32_t max_open_tables,
@@ -103,7 +104,7 @@ cdef class Engine:
         self.view = view
 
     def __dealloc__(self):
-        # No reader is left: whoever could read holds a reference to this object.
+        # No reader is left: every reader holds a reference to this object.
         if self.fork_counter != NULL and self.fork_counter[0] != self.fork_stamp:
             return                                          # a child must not touch the parent's files
         if self.log != NULL:
@@ -114,7 +115,7 @@ cdef class Engine:
         if self.values != NULL:
             value_log_close(self.values)
         if self.guard != NULL:
-            guard_free(self.guard)                          # destroys the last tables, which need what follows
+            guard_free(self.guard)                          # destroys the last tables, which need the caches below
         if self.tables != NULL:
             table_cache_free(self.tables)
         if self.cache != NULL:
@@ -129,7 +130,7 @@ cdef class Engine:
         mutex_destroy(&self.watermarks.mutex)
         condition_destroy(&self.work_condition)
 
-    # ---------------------------------------------------------------- small questions
+    # ---------------------------------------------------------------- helpers
 
     cdef int check_usable(self) noexcept nogil:
         if self.fork_counter[0] != self.fork_stamp:
@@ -166,16 +167,16 @@ cdef class Engine:
         self._lend_unused_memory()
 
     cdef void _lend_unused_memory(self) noexcept nogil:
-        """Commit lock held. What memtables may take and do not is the cache's for now."""
+        """Commit lock held. Lends the unused part of the memtables' budget to the cache."""
         cdef uint64_t unused = self.memtable_bytes * MAX_MEMTABLES * self.partition_count
-        cdef uint64_t taken
+        cdef uint64_t capacity
         cdef uint32_t i, j
-        if self.cache_bytes == 0:                           # a cache was not wanted
+        if self.cache_bytes == 0:                           # the cache is disabled
             return
         for i in range(self.partition_count):
             for j in range(self.view.partitions[i].memtable_count):
-                taken = self.view.partitions[i].memtables[j].capacity
-                unused -= min(taken, unused)                # recovery may make larger ones
+                capacity = self.view.partitions[i].memtables[j].capacity
+                unused -= min(capacity, unused)             # recovery may make larger ones
         cache_set_budget(self.cache, self.cache_bytes + unused)
 
     cdef int _rotate(self, uint32_t partition, uint64_t capacity) noexcept nogil:
@@ -184,7 +185,7 @@ cdef class Engine:
         cdef View *view
         if fresh == NULL:
             return fail(NO_MEMORY, "memtable", NULL, <uint64_t> NO_OFFSET)
-        fresh.first_value_file = <uint64_t> -1              # it points into none yet
+        fresh.first_value_file = <uint64_t> -1              # it points into no value file yet
         fresh.first_log_segment = log_current_segment(self.log) if self.log != NULL else 0
         if self.log == NULL:                                # recovery sorts once, at its end
             memtable_defer_order(fresh)
@@ -196,32 +197,32 @@ cdef class Engine:
         self.wake(WORK_FLUSH)
         return 0
 
-    cdef int _make_room(self, uint32_t partition, size_t bytes_needed, bint may_wait) noexcept nogil:
-        """Commit lock held. 0: the active memtable has room. BUSY: waiting is needed (or was not allowed)."""
-        cdef Partition *place = &self.view.partitions[partition]
-        cdef Memtable *active = place.memtables[0]
-        cdef uint64_t capacity = self.memtable_bytes, taken, began
+    cdef int _make_room(self, uint32_t partition_index, size_t bytes_needed, bint may_wait) noexcept nogil:
+        """Commit lock held. 0: the active memtable has room. BUSY: the caller must retry; it has waited, if allowed."""
+        cdef Partition *partition = &self.view.partitions[partition_index]
+        cdef Memtable *active = partition.memtables[0]
+        cdef uint64_t capacity = self.memtable_bytes, total_bytes, began
         cdef uint32_t i
         cdef int status
         if active.used + bytes_needed <= active.capacity:
-            if (active.value_bytes <= self.value_file_bytes or place.memtable_count > 1 or self.log == NULL
+            if (active.value_bytes <= self.value_file_bytes or partition.memtable_count > 1 or self.log == NULL
                     or active.capacity > capacity):
                 return 0
-            return self._rotate(partition, capacity)        # only a flush tells which of its values are dead
-        if self.log == NULL:                                # recovery: nobody could wait, and what was
-            # acknowledged under a larger budget must still fit
-            return self._rotate(partition, max(capacity, bytes_needed + bytes_needed // 4))
-        if bytes_needed > capacity - capacity // 8:         # a transaction that takes a memtable of its own
+            return self._rotate(partition_index, capacity)  # only a flush reveals which of its values are dead
+        # Recovery cannot wait for a flush, and commits acknowledged under a larger budget must still fit.
+        if self.log == NULL:
+            return self._rotate(partition_index, max(capacity, bytes_needed + bytes_needed // 4))
+        if bytes_needed > capacity - capacity // 8:         # the transaction needs an oversized memtable
             capacity = bytes_needed + bytes_needed // 7 + MEMTABLE_MIN_CAPACITY
-        taken = capacity
-        for i in range(place.memtable_count):
-            taken += place.memtables[i].capacity
-        if taken > MAX_MEMTABLES * self.memtable_bytes and place.memtable_count == 1:
-            status = self._rotate(partition, self.memtable_bytes)       # the active one is such a large one: it goes
+        total_bytes = capacity
+        for i in range(partition.memtable_count):
+            total_bytes += partition.memtables[i].capacity
+        if total_bytes > MAX_MEMTABLES * self.memtable_bytes and partition.memtable_count == 1:
+            status = self._rotate(partition_index, self.memtable_bytes)  # the active one is oversized: flush it
             return status if status < 0 else BUSY
-        if taken > MAX_MEMTABLES * self.memtable_bytes or load_u32(&self.stopped):
+        if total_bytes > MAX_MEMTABLES * self.memtable_bytes or load_u32(&self.stopped):
             if self.background_status < 0:                  # an error now is better than waiting for ever
-                return fail(self.background_status, "writing waits for a flush that fails", NULL,
+                return fail(self.background_status, "writes are blocked by a failing flush", NULL,
                             <uint64_t> NO_OFFSET)
             if not may_wait:
                 return BUSY
@@ -229,11 +230,11 @@ cdef class Engine:
             self.wake(WORK_FLUSH)
             condition_wait_ms(&self.room_condition, &self.commit_mutex, 100)
             self.stall_ns += monotonic_ns() - began
-            return BUSY                                     # the world may have changed: look again
-        return self._rotate(partition, capacity)
+            return BUSY                                     # the state may have changed: retry
+        return self._rotate(partition_index, capacity)
 
     cdef int _room_for_batch(self, const char *payload, size_t size, bint may_wait) noexcept nogil:
-        """Commit lock held: room for every operation in the partition it belongs to."""
+        """Commit lock held. Makes room for every operation in its partition."""
         cdef size_t needed[MAX_PARTITIONS]
         cdef const char *p = payload
         cdef const char *end = payload + size
@@ -287,7 +288,7 @@ cdef class Engine:
             if changed == 0:
                 for i in range(read_set_range_count(validation.reads)):
                     read_set_range(validation.reads, i, &key, &key_size, &stop, &stop_size)
-                    if gaps_find(self.gaps, key, key_size, validation.since, False, &edge):      # there was nothing
+                    if gaps_find(self.gaps, key, key_size, validation.since, False, &edge):      # skip an empty range
                         key, key_size = edge.data, edge.size
                     changed = view_changed_range(self.view, key, key_size, stop, stop_size, validation.since)
                     if changed != 0:
@@ -310,11 +311,11 @@ cdef class Engine:
         return changed
 
     cdef bint _is_flushed(self, uint32_t partition, uint64_t ts) noexcept nogil:
-        """Whether a replayed write is in tables already, or was there and has been dropped since."""
+        """Whether a replayed write is already in tables, or was dropped from them since."""
         return self.flushed_ts != NULL and ts <= self.flushed_ts[partition]
 
     cdef int _apply(self, const char *payload, size_t size, uint64_t ts) noexcept nogil:
-        """Commit lock held, room made: the operations go into the memtables."""
+        """Commit lock held, room made. Inserts the operations into the memtables."""
         cdef const char *p = payload
         cdef const char *end = payload + size
         cdef Operation operation
@@ -375,7 +376,7 @@ cdef class Engine:
         if now > ts:
             ts = now
         if validation != NULL:
-            token = guard_enter(self.guard)                 # the commit lock keeps the view, but not its blocks
+            token = guard_enter(self.guard)                 # the commit lock protects the view, but not its blocks
             status = self._validate(validation, payload, size, may_wait)
             guard_exit(self.guard, token)
             if status < 0:
@@ -385,11 +386,11 @@ cdef class Engine:
             return status
         if self.log.current.number != self.log_segment:
             self.log_segment = self.log.current.number
-            self.wake(WORK_LOG)                             # the spare segment was taken: make another
+            self.wake(WORK_LOG)                             # the spare segment is in use: prepare another
         self.last_ts = ts
         status = self._apply(payload, size, ts)
         if status < 0:
-            # The log holds what memory could not take: only a reopen brings the two together again.
+            # The log has a commit that the memtables lack; only reopening makes them agree again.
             store_u32(&self.failed, 1)
             return status
         commit_ts[0] = ts
@@ -410,7 +411,7 @@ cdef class Engine:
             mutex_lock(&self.commit_mutex)
         elif not mutex_trylock(&self.commit_mutex):
             return BUSY
-        elif self.delay_debt_ns > DELAY_GRAIN_NS:           # the caller must first pay, without the GIL
+        elif self.delay_debt_ns > DELAY_GRAIN_NS:           # the caller must first sleep, without the GIL
             mutex_unlock(&self.commit_mutex)
             return BUSY
         status = self._commit_locked(payload, size, validation, may_wait, commit_ts, end_lsn)
@@ -422,14 +423,14 @@ cdef class Engine:
     cdef int settle(self, Validation *validation, const char *payload, size_t size) noexcept nogil:
         cdef Claims *own = validation.own
         cdef int status
-        cdef bint is_late
+        cdef bint is_stale
         mutex_lock(&self.commit_mutex)
         status = self._check_locked(validation, payload, size)
-        is_late = status == CONFLICT and own.keeps_reads and error_detail().offset == <uint64_t> NO_OFFSET
-        if status == 0 or is_late:                           # then it is kept as it is now, and will be read again
+        is_stale = status == CONFLICT and own.locks_reads and error_detail().offset == <uint64_t> NO_OFFSET
+        if status == 0 or is_stale:  # stale reads are claimed too, so that the retry cannot be stale
             status = self._hold_locked(own, validation.reads, payload, size)
-            if status == 0 and is_late:
-                status = fail(CONFLICT, "others have changed what was read", NULL, <uint64_t> NO_OFFSET)
+            if status == 0 and is_stale:
+                status = fail(CONFLICT, "others have changed rows that this one read", NULL, <uint64_t> NO_OFFSET)
         mutex_unlock(&self.commit_mutex)
         return status
 
@@ -472,12 +473,12 @@ cdef class Engine:
         mutex_unlock(&self.commit_mutex)
 
     cdef void release(self, Claims *claims) noexcept nogil:
-        cdef Claims **place = &self.claims
+        cdef Claims **link = &self.claims
         if claims.is_listed:
             mutex_lock(&self.commit_mutex)
-            while place[0] != claims:
-                place = &place[0].next
-            place[0] = claims.next
+            while link[0] != claims:
+                link = &link[0].next
+            link[0] = claims.next
             mutex_unlock(&self.commit_mutex)
         claims_free(claims)
 
@@ -509,8 +510,8 @@ cdef class Engine:
         if status < 0:
             store_u32(&self.failed, 1)
             return status
-        # Log order is timestamp order: all older commits are on disk as well. Of many that one sync let go
-        # only the first to come here finds something to do.
+        # Log order is timestamp order, so all older commits are on disk too. Of the commits that one sync completes,
+        # usually only the first to arrive has to advance visible_ts.
         if commit_ts > load_u64(&self.visible_ts):
             mutex_lock(&self.snapshot_mutex)
             if commit_ts > self.visible_ts:
@@ -543,7 +544,7 @@ cdef class Engine:
         if at_ts == 0:
             at_ts = load_u64(&self.visible_ts)
         elif at_ts < self.gc_floor_ts:
-            status = SNAPSHOT_TOO_OLD                       # unless another holds it: then all it sees was kept
+            status = SNAPSHOT_TOO_OLD                       # unless an open snapshot has preserved its versions
             for i in range(self.snapshot_count):
                 if self.snapshots[i] == at_ts:
                     status = 0
@@ -577,27 +578,28 @@ cdef class Engine:
         mutex_unlock(&self.snapshot_mutex)
 
     cdef bint has_forgotten(self, uint64_t ts) noexcept nogil:
-        cdef bint is_held = False
+        cdef bint is_protected = False
         cdef size_t i
         mutex_lock(&self.snapshot_mutex)
         if ts < self.gc_floor_ts:
             for i in range(self.snapshot_count):
-                is_held = is_held or self.snapshots[i] == ts
+                is_protected = is_protected or self.snapshots[i] == ts
         else:
-            is_held = True
+            is_protected = True
         mutex_unlock(&self.snapshot_mutex)
-        return not is_held
+        return not is_protected
 
     def collectable(self, uint64_t retention_ms, uint64_t old_ts):
-        """(sorted open snapshots, horizon): what a compaction that starts now must keep. Reads `as_of` a time
-        before the horizon are refused from here on. `old_ts`: what was visible longer ago than that, by a clock that
-        nobody sets."""
+        """(sorted open snapshots, horizon): what a compaction that starts now must keep. From now on, `as_of` reads
+        before the horizon are refused. `old_ts`: a timestamp that was visible more than `retention_ms` ago by the
+        monotonic clock."""
         cdef uint64_t horizon, keep_ms = coarse_unix_ms()
         cdef uint64_t *copy
         cdef size_t count, i
         keep_ms = keep_ms - retention_ms if keep_ms > retention_ms else 0
-        with nogil:                                         # whoever holds this lock must not wait for the GIL:
-            mutex_lock(&self.snapshot_mutex)                # snapshots are closed with the GIL held
+        # The holder of this lock must not wait for the GIL, because snapshots are closed with the GIL held.
+        with nogil:
+            mutex_lock(&self.snapshot_mutex)
             count = self.snapshot_count
             copy = <uint64_t *> malloc((count + 1) * sizeof(uint64_t))
             horizon = load_u64(&self.visible_ts)
@@ -606,8 +608,9 @@ cdef class Engine:
             if copy != NULL:
                 if count:
                     memcpy(copy, self.snapshots, count * sizeof(uint64_t))
-                if load_u32(&self.watchers):                # a feed's position is among the snapshots: what came
-                    for i in range(count):                  # after it must stay, version by version
+                # A feed's position is among the snapshots, and the feed needs every later version.
+                if load_u32(&self.watchers):
+                    for i in range(count):
                         if copy[i] < horizon:
                             horizon = copy[i]
                 if horizon > self.gc_floor_ts:
@@ -624,7 +627,8 @@ cdef class Engine:
     # ---------------------------------------------------------------- opening and closing
 
     def close(self, bint remove_log):
-        """Refuses all further use, waits for those inside, closes the log. `remove_log`: every write is in a table."""
+        """Refuses further use, waits for calls in progress, and closes the log. `remove_log`: every write is in a
+        table."""
         cdef int status = 0
         with nogil:
             mutex_lock(&self.commit_mutex)
@@ -642,7 +646,7 @@ cdef class Engine:
             raise_status(status)
 
     def refuse(self):
-        """From here on every call raises DatabaseClosed; background work may still finish."""
+        """Makes every further call raise DatabaseClosed; background work may still finish."""
         store_u32(&self.closed, 1)
 
     def check(self):

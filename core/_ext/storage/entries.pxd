@@ -1,4 +1,4 @@
-# Entries of a replicated log on their way between nodes. See entries.pyx for their bytes.
+# Entries of a replicated log in transit between nodes. entries.pyx describes their format.
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
@@ -8,11 +8,12 @@ from .table_format cimport Buffer
 cdef enum:
     ENTRY_HEADER_BYTES = 16
 
-# Appends a record of the log with its large values. 1: one of these is gone, with the version that held it.
+# Appends a log record to `out`, with its large values inlined. 1: such a value was collected, with its version.
 cdef int entry_pack(Engine engine, uint64_t index, const char *payload, size_t size, Buffer *out) noexcept nogil
-# The next entry of what another node sent, checked whole: past it, or NULL when the bytes are not one.
+# Parses and checks the next entry from another node. Returns the position after it, or NULL if it is malformed.
 cdef const char *entry_get(const char *p, const char *end, uint64_t *index, const char **payload,
                            size_t *size) noexcept nogil
-# Appends it as this engine writes it, with the same header: slots of its partitions, large values in its own value log.
+# Appends the entry in this engine's form, with the same header: it has the slots of this engine's partitions, and large
+# values go to this engine's value log.
 cdef int entry_localise(Engine engine, uint64_t index, const char *payload, size_t size, Buffer *out,
                         bint *has_values) noexcept nogil

@@ -2,9 +2,9 @@
 
     entry := index u64 | size u64 | operations (batch.pxd)
 
-They are the log's records, but for two things that only their node understands: a large value travels itself, not as
-a pointer into a value file, and the receiver computes the slots anew, since a database with one partition has none.
-What arrives is checked whole before any of it is written.
+Entries are log records, except for two things that only the writing node understands. A large value is sent itself, not
+as a pointer into a value file; and the receiver recomputes the slots, since a database with one partition has none. A
+received entry is checked completely before any of it is written.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -30,16 +30,16 @@ from .view cimport View, view_get
 cdef int _load_value(Engine engine, const Operation *operation, const ValuePointer *pointer, uint64_t index,
                      char *target) noexcept nogil:
     cdef ValuePointer moved
-    cdef Found found
+    cdef Found version
     cdef uint32_t token
     cdef int status = value_log_read(engine.values, pointer, target)
     if status != NOT_FOUND and status != CORRUPTION:
         return status if status < 0 else 1
     token = guard_enter(engine.guard)                       # a compaction has moved it, or dropped the version
     status = view_get(<View *> load_ptr(<void **> &engine.view), engine.partition_of(operation.slot), operation.key,
-                      operation.key_size, key_hash(operation.key, operation.key_size), index, True, &found)
-    if status == 1 and found.kind == KIND_POINTER and found.value_size == VALUE_POINTER_BYTES:
-        memcpy(&moved, found.value, VALUE_POINTER_BYTES)
+                      operation.key_size, key_hash(operation.key, operation.key_size), index, True, &version)
+    if status == 1 and version.kind == KIND_POINTER and version.value_size == VALUE_POINTER_BYTES:
+        memcpy(&moved, version.value, VALUE_POINTER_BYTES)
         status = 0
         if moved.crc == pointer.crc and moved.value_size == pointer.value_size:
             status = value_log_read(engine.values, &moved, target)

@@ -8,19 +8,19 @@ _Change: TypeAlias = tuple[bytes, bytes | None, bytes | None]
 class FeedCursor:
     """Batches of one keyspace, those after `from_ts` (None: after now). For one thread at a time."""
 
-    def __new__(cls, engine: Engine, prefix: int, from_ts: int | None, complete_from_ts: int, most_bytes: int = ...
-                ) -> Self:
-        """`complete_from_ts`: the log holds every batch after this timestamp. `most_bytes`: of one batch, in memory;
-        FeedLost is raised where a larger one stands."""
+    def __new__(cls, engine: Engine, prefix: int, from_ts: int | None, complete_from_ts: int,
+                max_batch_bytes: int = ...) -> Self:
+        """`complete_from_ts`: the log holds every batch after this timestamp. `max_batch_bytes` limits the memory of
+        one batch; a larger batch raises FeedLost."""
     @property
     def engine(self) -> Engine:
         """The engine it reads."""
     @property
     def position_ts(self) -> int:
-        """Commit timestamp up to which batches were read; of a new feed, where it begins."""
+        """Commit timestamp up to which batches were read; for a new feed, its start."""
     def next_batch(self) -> tuple[int, list[_Change]] | None:
         """(timestamp, [(key, value or None, stop or None), ...]), or None when there is none yet."""
     def wait(self, timeout_ms: int) -> None:
-        """Waits until something newer than the last batch may be there, or the time is up."""
+        """Waits until a batch newer than the last one may be available, or until the timeout."""
     def close(self) -> None:
-        """Lets go of log and versions."""
+        """Releases the pinned log segment and versions."""

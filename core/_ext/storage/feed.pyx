@@ -1,15 +1,15 @@
-"""The change feed: committed batches in commit order, from the past if it is still known, then live.
+"""The change feed: committed batches in commit order, first from the retained past, then live.
 
     from_ts ----- catch up ----- T ------------ log ------------> now ... live
                   versions in (from_ts, T]      records, up to visible_ts
 
-The log is the feed: its records are the batches, in order. When the log no longer reaches back to
-`from_ts`, the versions themselves do, within the retention window: all versions newer than
-`from_ts`, sorted by timestamp and grouped, are the same batches (deletes are versions too). A feed
-pins its log segment and registers its position like a snapshot, so nothing it still needs is collected.
+The feed reads the log, whose records are the batches in order. If the log no longer reaches back to `from_ts`, the feed
+rebuilds the batches from the versions within the retention window: it sorts and groups all versions newer than
+`from_ts` by timestamp (deletes are versions too). A feed pins its log segment and registers its position like a
+snapshot, so nothing that it still needs is collected.
 
-What ingest() added is not in the log. The engine lists those batches; when the feed has given out all records
-before one, it takes the batch from the tables.
+Batches added by ingest() are not in the log. The engine lists them, and the feed reads each from the tables once it has
+returned all earlier records.
 """
 from bisect import bisect_right
 from operator import itemgetter
@@ -37,24 +37,24 @@ from .view cimport Partition, View, view_release, view_retain, view_source_limit
 
 
 cdef enum:
-    SYNC_WAIT_MS = 10                # between looks whether a sync that was under way has ended
-    CHANGE_BYTES = 300               # about what a change takes in memory beside its key and value
+    SYNC_WAIT_MS = 10                # polling interval while waiting for a sync in progress
+    CHANGE_BYTES = 300               # approximate memory of a change, besides its key and value
 
 
-# With the commit lock: no entry in an older segment waits for its majority.
+# The oldest segment that may hold an entry without a majority. The caller holds the commit lock.
 cdef uint64_t _uncommitted_segment(Engine engine) noexcept nogil:
     cdef uint64_t segment = log_current_segment(engine.log)
-    cdef Partition *place
+    cdef Partition *partition
     cdef uint32_t i, j
     for i in range(engine.partition_count):
-        place = &engine.view.partitions[i]
-        for j in range(place.memtable_count):
-            if place.memtables[j].max_ts > load_u64(&engine.visible_ts):
-                segment = min(segment, place.memtables[j].first_log_segment)
+        partition = &engine.view.partitions[i]
+        for j in range(partition.memtable_count):
+            if partition.memtables[j].max_ts > load_u64(&engine.visible_ts):
+                segment = min(segment, partition.memtables[j].first_log_segment)
     return max(segment, log_oldest_segment(engine.log))
 
 
-@cython.no_gc_clear                  # its end needs the engine, also inside a dying cycle
+@cython.no_gc_clear                  # __dealloc__ needs the engine, even in a garbage cycle
 cdef class FeedCursor:
     """Batches of one keyspace as (timestamp, [(key, value or None, stop or None), ...]); `stop` marks a range
     delete of [key, stop). For one thread at a time; core/storage/feed.py is what programs use."""
@@ -65,23 +65,23 @@ cdef class FeedCursor:
     cdef uint64_t pinned_segment
     cdef bint is_pinned
     cdef bint has_record                 # cursor.record was read but is not yet visible
-    cdef uint32_t cuts                   # those of the log that the cursor knows of
-    cdef readonly uint64_t position_ts   # all batches up to here were given out; of a new feed: where it begins
+    cdef uint32_t cuts                   # Log.cuts as the cursor last saw it
+    cdef readonly uint64_t position_ts   # all batches up to here were returned; for a new feed, its start
     cdef bint is_registered
     cdef bint is_watching                # counted in engine.watchers
     cdef list caught_up                  # batches taken from versions, newest first; None: none left
-    cdef uint64_t most_bytes             # of one batch, in memory
+    cdef uint64_t max_batch_bytes        # in memory
 
     def __cinit__(self, Engine engine not None, uint8_t prefix, object from_ts, uint64_t complete_from_ts,
-                  uint64_t most_bytes=<uint64_t> -1):
+                  uint64_t max_batch_bytes=<uint64_t> -1):
         """`complete_from_ts`: the log holds every batch after this timestamp."""
         cdef int status
-        self.engine, self.prefix, self.most_bytes = engine, prefix, most_bytes
+        self.engine, self.prefix, self.max_batch_bytes = engine, prefix, max_batch_bytes
         self.is_watching = True
         add_u32(&engine.watchers, 1)
         self._pin(from_ts is not None and complete_from_ts <= from_ts)
         with nogil:
-            status = engine.open_snapshot(0, &self.position_ts)          # now, and safe from collection
+            status = engine.open_snapshot(0, &self.position_ts)          # the present, protected from collection
         if status < 0:
             raise_status(status)
         self.is_registered = True
@@ -91,8 +91,9 @@ cdef class FeedCursor:
                 engine.close_snapshot(until)
                 with nogil:
                     status = engine.open_snapshot(self.position_ts, &self.position_ts)
-                if status < 0:                                           # too old to keep versions for: the log has
-                    self.is_registered = False                           # them all the same
+                # The versions may be too old to protect; the log has the batches anyway.
+                if status < 0:
+                    self.is_registered = False
             else:
                 self._catch_up(from_ts, self.position_ts, bytes([prefix]), None)
 
@@ -101,19 +102,19 @@ cdef class FeedCursor:
             self.close()
 
     cdef int _pin(self, bint from_oldest) except -1:
-        """Stands before the first record of the oldest or of the current segment. What older segments hold is
-        visible when it returns, so that a feed from now on does not miss a commit that waits for its sync."""
+        """Positions the cursor at the start of the oldest or the current segment. Returns only when all commits in
+        older segments are visible, so that a feed starting now cannot miss a commit that is waiting for its sync."""
         cdef bytes path = self.engine.directory.encode()
         cdef const char *directory = path
         cdef uint64_t appended_ts = 0
         cdef uint32_t token
         cdef int status
         with nogil:
-            token = guard_enter(self.engine.guard)          # close() waits for those inside
+            token = guard_enter(self.engine.guard)          # close() waits for readers in the guard
             mutex_lock(&self.engine.commit_mutex)
             status = self.engine.check_usable()
             if status == 0:
-                if self.engine.quorum == NULL:              # else its majority may take long
+                if self.engine.quorum == NULL:              # waiting for a majority could take long
                     appended_ts = self.engine.last_ts
                 if from_oldest:
                     self.pinned_segment = log_oldest_segment(self.engine.log)
@@ -145,10 +146,10 @@ cdef class FeedCursor:
         self.is_pinned = False
 
     def close(self):
-        """Lets go of log and versions."""
+        """Releases the pinned log segment and versions."""
         log_cursor_close(self.cursor)
         self.cursor = NULL
-        with nogil:                                         # who has the log's lock may wait for the GIL
+        with nogil:                                         # the holder of the log's lock may wait for the GIL
             self._unpin()
         if self.is_registered:
             self.engine.close_snapshot(self.position_ts)
@@ -176,8 +177,9 @@ cdef class FeedCursor:
         token = guard_enter(self.engine.guard)
         view = view_retain(<View *> load_ptr(<void **> &self.engine.view))
         guard_exit(self.engine.guard, token)
-        if from_ts < load_u64(&self.engine.gc_floor_ts):    # after the view: what a compaction before it dropped is
-            view_release(view)                              # older than the floor that stands now
+        # The floor is loaded after the view, so it covers every compaction that the view reflects.
+        if from_ts < load_u64(&self.engine.gc_floor_ts):
+            view_release(view)
             fail(FEED_LOST, NULL, NULL, <uint64_t> NO_OFFSET)
             raise_status(FEED_LOST)
         sources = <Cursor **> malloc((view_source_limit(view) + 1) * sizeof(Cursor *))
@@ -198,7 +200,7 @@ cdef class FeedCursor:
                     batches.setdefault(merged.ts, []).append(
                         (merged.key[PREFIX_BYTES:merged.key_size], value, None))
                     size += CHANGE_BYTES + merged.key_size + (0 if value is None else len(value))
-                    if size > self.most_bytes and from_ts + 1 == until_ts:
+                    if size > self.max_batch_bytes and from_ts + 1 == until_ts:
                         self._refuse()
                 with nogil:
                     moved = merged.next(merged)
@@ -208,7 +210,7 @@ cdef class FeedCursor:
                 raise_status(moved)
             for i in range(tombstone_count):
                 if from_ts < tombstones[i].ts <= until_ts and <uint8_t> tombstones[i].start[0] == self.prefix:
-                    # first in its batch: what the batch wrote inside the range survives it
+                    # first in its batch, so that the batch's own writes inside the range survive it
                     batches.setdefault(tombstones[i].ts, []).insert(0, (
                         tombstones[i].start[PREFIX_BYTES:tombstones[i].start_size], None,
                         tombstones[i].stop[PREFIX_BYTES:tombstones[i].stop_size]))
@@ -222,19 +224,20 @@ cdef class FeedCursor:
         return 0
 
     cdef object _value(self, const Operation *operation, uint64_t ts):
-        """The value a record wrote; when its value file was collected since, the version itself still has it."""
+        """The value that a record wrote. It is read through the version, since its value file may have been
+        collected."""
         if operation.kind == KIND_PUT:
             return operation.value[:operation.value_size]
         key = operation.key[PREFIX_BYTES:operation.key_size]
         return read_key(self.engine, self.prefix, key, ts)
 
     cdef int _refuse(self) except -1:
-        fail(FEED_LOST, "a commit is larger than what the change feed gives at once; read a snapshot and watch from "
+        fail(FEED_LOST, "a commit is too large for the change feed; read a snapshot and watch from "
              "its timestamp", NULL, <uint64_t> NO_OFFSET)
         return raise_status(FEED_LOST)
 
     cdef list _operations(self):
-        """The keyspace's share of the record the cursor stands on."""
+        """The changes of the current record that belong to this keyspace."""
         cdef const char *p = self.cursor.record.payload
         cdef const char *end = p + self.cursor.record.payload_size
         cdef Operation operation
@@ -247,7 +250,7 @@ cdef class FeedCursor:
             if operation.key_size == 0 or <uint8_t> operation.key[0] != self.prefix:
                 continue
             size += CHANGE_BYTES + operation.key_size + operation.value_size
-            if size > self.most_bytes:
+            if size > self.max_batch_bytes:
                 self._refuse()
             key = operation.key[PREFIX_BYTES:operation.key_size]
             if operation.kind == KIND_RANGE_DELETE:
@@ -261,8 +264,9 @@ cdef class FeedCursor:
     cdef int _move_position(self, uint64_t ts) except -1:
         cdef uint64_t registered
         cdef int status
-        status = self.engine.open_snapshot(ts, &registered)     # before the old one goes: else a compaction that
-        if self.is_registered:                                  # starts in between would keep neither
+        # Open the new snapshot before closing the old one, or a compaction in between would protect neither.
+        status = self.engine.open_snapshot(ts, &registered)
+        if self.is_registered:
             self.engine.close_snapshot(self.position_ts)
         self.is_registered = status == 0
         self.position_ts = ts
@@ -294,7 +298,7 @@ cdef class FeedCursor:
             ingest = self._next_ingest(visible)
             if not self.has_record or self.engine.quorum != NULL:
                 with nogil:
-                    token = guard_enter(self.engine.guard)  # close() waits for those inside
+                    token = guard_enter(self.engine.guard)  # close() waits for readers in the guard
                     status = self.engine.check_usable()
                     if status == 0 and self.engine.quorum != NULL:
                         status = self._next_of_replica()
@@ -324,10 +328,10 @@ cdef class FeedCursor:
                 return self.position_ts, changes
 
     cdef int _next_of_replica(self) noexcept nogil:
-        """As log_cursor_next. What is not committed may be cut off: then what was read of it is forgotten."""
+        """Like log_cursor_next. Uncommitted entries may be cut off the log; the cursor then discards its read-ahead."""
         cdef Log *log = self.engine.log
         cdef int status = 0
-        segments_lock(&log.pool)                            # no cut meanwhile
+        segments_lock(&log.pool)                            # prevents a concurrent cut
         if self.cuts != log.cuts:
             self.cuts = log.cuts
             if self.has_record:
@@ -340,15 +344,15 @@ cdef class FeedCursor:
         return status
 
     cdef void _follow_segment(self) noexcept nogil:
-        """The cursor went on to another segment: hold that one instead."""
-        cdef uint64_t now = self.cursor.reader.header.number
-        if now != self.pinned_segment:
-            if log_pin(self.engine.log, now) == 0:
+        """Moves the pin when the cursor has entered another segment."""
+        cdef uint64_t segment = self.cursor.reader.header.number
+        if segment != self.pinned_segment:
+            if log_pin(self.engine.log, segment) == 0:
                 log_unpin(self.engine.log, self.pinned_segment)
-                self.pinned_segment = now
+                self.pinned_segment = segment
 
     def wait(self, uint64_t timeout_ms):
-        """Waits until something newer than the last batch may be there, or the time is up."""
+        """Waits until a batch newer than the last one may be available, or until the timeout."""
         cdef uint64_t deadline = monotonic_ns() + timeout_ms * 1000000
         with nogil:
             mutex_lock(&self.engine.work_mutex)

@@ -12,8 +12,8 @@ WRITE: Final[int]
 """Open an existing file for reading and writing."""
 
 def hurry(is_hurried: bool) -> None:
-    """Whether this thread is one that must not wait for a disk: what would have to read a file then fails with a
-    RuntimeError, and is to be done by another thread."""
+    """Sets whether this thread must never wait for the disk. If so, an operation that has to read a file fails with a
+    RuntimeError, and another thread must repeat it."""
 
 class _Lock(Protocol):
     def release(self) -> None: ...
@@ -36,7 +36,7 @@ class File:
     def size(self) -> int:
         """Length in bytes."""
     def close(self) -> None:
-        """Closes; again is allowed. Nothing is synced."""
+        """Closes the file without syncing it. Closing twice is fine."""
     def __enter__(self) -> Self: ...
     def __exit__(self, *exception: object) -> None: ...
 
@@ -45,17 +45,17 @@ class FileSystem:
     def open(self, path: str | os.PathLike[str], mode: int) -> File:
         """Opens a file: READ, CREATE (emptied or new, read and write) or WRITE (existing, read and write)."""
     def rename(self, source: str | os.PathLike[str], target: str | os.PathLike[str]) -> None:
-        """Gives a file another name, replacing what had it, in one step."""
+        """Renames a file atomically, replacing any file named `target`."""
     def link(self, source: str | os.PathLike[str], target: str | os.PathLike[str]) -> None:
         """Gives a file a second name; the name must be free."""
     def unlink(self, path: str | os.PathLike[str]) -> None:
-        """Removes a name; the file goes with its last name and its last open handle."""
+        """Removes a name; the file is deleted once it has no name and no open handle."""
     def sync_dir(self, path: str | os.PathLike[str]) -> None:
         """Returns when the names in a folder are on disk."""
     def list_dir(self, path: str | os.PathLike[str]) -> list[str]:
         """The names in a folder, sorted."""
     def make_dir(self, path: str | os.PathLike[str]) -> None:
-        """Makes a folder; fine when it is there already."""
+        """Creates a folder, unless it exists."""
     def exists(self, path: str | os.PathLike[str]) -> bool:
         """Whether there is a file or folder of that name."""
     def size(self, path: str | os.PathLike[str]) -> int:
@@ -74,7 +74,7 @@ class PosixFileSystem(FileSystem):
     def list_dir(self, path: str | os.PathLike[str]) -> list[str]:
         """The names in a folder, sorted."""
     def make_dir(self, path: str | os.PathLike[str]) -> None:
-        """Makes a folder; fine when it is there already."""
+        """Creates a folder, unless it exists."""
     def exists(self, path: str | os.PathLike[str]) -> bool:
         """Whether there is a file or folder of that name."""
     def lock(self, path: str | os.PathLike[str]) -> _Lock:
@@ -86,12 +86,12 @@ class BridgedFileSystem(FileSystem):
     def __init__(self, target: Any) -> None: ...
     @property
     def target(self) -> Any:
-        """The Python object behind."""
+        """The bridged Python object."""
     def list_dir(self, path: str | os.PathLike[str]) -> list[str]:
         """The names in a folder, sorted."""
     def make_dir(self, path: str | os.PathLike[str]) -> None:
-        """Makes a folder; fine when it is there already."""
+        """Creates a folder, unless it exists."""
     def exists(self, path: str | os.PathLike[str]) -> bool:
         """Whether there is a file or folder of that name."""
     def lock(self, path: str | os.PathLike[str]) -> _Lock:
-        """Takes the lock that `path` stands for; release() gives it back."""
+        """Takes the lock that `path` stands for; release() releases it."""

@@ -1,9 +1,8 @@
-"""The file seam: POSIX files without the GIL, or any Python object that speaks the same few methods.
+"""The file seam: POSIX files without the GIL, or any Python object that has the same few methods.
 
-What a durable change takes, here and in every caller: the data by file_sync, the name by
-fs_sync_dir of the folder. A failed sync is never repeated: the kernel may have dropped the pages and
-would report success the second time (Rebello et al., "Can Applications Recover from fsync
-Failures?", 2020).
+A durable change needs two steps, here and in every caller: file_sync for the data, and fs_sync_dir of the folder for
+the name. A failed sync is never retried: the kernel may have dropped the pages and would report success the second time
+(Rebello et al., "Can Applications Recover from fsync Failures?", 2020).
 """
 import fcntl
 import os
@@ -160,8 +159,8 @@ cdef int64_t file_pread(FileHandle *file, void *buffer, size_t size, uint64_t of
 
 
 def hurry(bint is_hurried):
-    """Whether this thread is one that must not wait for a disk: what would have to read a file then fails with a
-    RuntimeError, and is to be done by another thread."""
+    """Sets whether this thread must never wait for the disk. If so, an operation that has to read a file fails with a
+    RuntimeError, and another thread must repeat it."""
     global phantomdb_is_hurried
     phantomdb_is_hurried = is_hurried
 
@@ -283,7 +282,7 @@ cdef void file_close(FileHandle *file) noexcept nogil:
     count_death(OPEN_FILE)
 
 
-# ---- the Python face -----------------------------------------------------------------------------
+# ---- the Python interface ------------------------------------------------------------------------
 
 cdef bytes _encoded(object path):
     cdef bytes encoded = os.fsencode(path)
@@ -293,7 +292,7 @@ cdef bytes _encoded(object path):
 
 
 cdef int _raise_exception(object error, const char *message, object path) except -1:
-    """Raises what `error` means in terms of core/errors.py."""
+    """Raises the exception of core/errors.py that corresponds to `error`."""
     cdef bytes encoded = _encoded(path)
     return raise_status(fail_exception(error, message, encoded))
 
@@ -387,7 +386,7 @@ cdef class File:
         return size
 
     def close(self):
-        """Closes; again is allowed. Nothing is synced."""
+        """Closes the file without syncing it. Closing twice is fine."""
         cdef FileHandle *handle = self.handle
         self.handle = NULL
         with nogil:
@@ -400,7 +399,7 @@ cdef class File:
         self.close()
 
 
-@cython.no_gc_clear                  # handle.target must not outlive _owner, not even inside a dying cycle
+@cython.no_gc_clear                  # handle.target must not outlive _owner, even in a garbage cycle
 cdef class FileSystem:
     """Files and folders by name. Use PosixFileSystem or BridgedFileSystem."""
 
@@ -424,7 +423,7 @@ cdef class FileSystem:
         return file
 
     def rename(self, source, target):
-        """Gives a file another name, replacing what had it, in one step."""
+        """Renames a file atomically, replacing any file named `target`."""
         cdef bytes encoded_source = _encoded(source), encoded_target = _encoded(target)
         cdef const char *source_text = encoded_source
         cdef const char *target_text = encoded_target
@@ -446,7 +445,7 @@ cdef class FileSystem:
             raise_status(status)
 
     def unlink(self, path):
-        """Removes a name; the file goes with its last name and its last open handle."""
+        """Removes a name; the file is deleted once it has no name and no open handle."""
         cdef bytes encoded = _encoded(path)
         cdef const char *text = encoded
         cdef int status
@@ -470,7 +469,7 @@ cdef class FileSystem:
         raise NotImplementedError
 
     def make_dir(self, path):
-        """Makes a folder; fine when it is there already."""
+        """Creates a folder, unless it exists."""
         raise NotImplementedError
 
     def exists(self, path):
@@ -517,7 +516,7 @@ cdef class PosixFileSystem(FileSystem):
             _raise_exception(error, "cannot list", path)
 
     def make_dir(self, path):
-        """Makes a folder; fine when it is there already."""
+        """Creates a folder, unless it exists."""
         try:
             os.mkdir(path)
         except OSError as error:
@@ -553,13 +552,13 @@ cdef int _raise_locked(object path, bytes holder) except -1:
                 f"use that one, or close it first").encode()
     else:
         text = (f"another process (pid {pid or 'unknown'}) has the database open; "
-                f"phantomdb.connect(), in both, shares it").encode()
+                f"to share it, use phantomdb.connect() in both").encode()
     return raise_status(fail(LOCKED, text, encoded, <uint64_t> NO_OFFSET))
 
 
 class _PosixLock:
-    """flock on a file that names its holder; refuses a second open in the same process as well. `was_left`: the last
-    holder was killed."""
+    """flock on a file that names its holder; it also refuses a second open in the same process. `was_left`: the
+    previous holder was killed."""
 
     _descriptor = -1
 
@@ -567,10 +566,10 @@ class _PosixLock:
         self._descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, FILE_PERMISSIONS)
         try:
             fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            left = os.pread(self._descriptor, 64, 0)
-            if left.strip(b"0123456789\n\0"):               # zeros: the machine lost power
-                raise FileExistsError(_EEXIST, "it has another program's text")
-            self.was_left = bool(left)
+            contents = os.pread(self._descriptor, 64, 0)
+            if contents.strip(b"0123456789\n\0"):           # zeros: the machine lost power
+                raise FileExistsError(_EEXIST, "it contains another program's data")
+            self.was_left = bool(contents)
             os.ftruncate(self._descriptor, 0)
             os.pwrite(self._descriptor, f"{os.getpid()}\n".encode(), 0)
         except BaseException:
@@ -584,12 +583,12 @@ class _PosixLock:
             os.close(descriptor)
 
     def release(self):
-        """Lets others in; again is allowed."""
+        """Releases the lock. Releasing twice is fine."""
         if self._descriptor >= 0:
             try:
                 os.ftruncate(self._descriptor, 0)
             except OSError:
-                pass                 # then the next holder looks for what we left, and finds nothing
+                pass                 # harmless: the next holder looks for leftover files and finds none
             fcntl.flock(self._descriptor, fcntl.LOCK_UN)
         self._close()
 
@@ -597,8 +596,8 @@ class _PosixLock:
         self._close()
 
 
-# A forked child shares the parent's lock and would hold it after the parent's death: it lets go.
-# (Closing does not unlock while the parent has the file open.)
+# A forked child shares the parent's lock and would hold it after the parent's death, so the child closes it. Closing
+# does not unlock while the parent has the file open.
 _held_locks = weakref.WeakSet()
 
 
@@ -612,7 +611,7 @@ os.register_at_fork(after_in_child=_close_inherited_locks)
 
 @cython.final
 cdef class BridgedFileSystem(FileSystem):
-    """A Python object's files; see the module's docstring for the methods it needs."""
+    """The files of a Python object; bridge.pyx lists the methods that it needs."""
 
     def __init__(self, target):
         self._owner = target
@@ -620,7 +619,7 @@ cdef class BridgedFileSystem(FileSystem):
 
     @property
     def target(self):
-        """The Python object behind."""
+        """The bridged Python object."""
         return self._owner
 
     def list_dir(self, path):
@@ -631,7 +630,7 @@ cdef class BridgedFileSystem(FileSystem):
             _raise_exception(error, "cannot list", path)
 
     def make_dir(self, path):
-        """Makes a folder; fine when it is there already."""
+        """Creates a folder, unless it exists."""
         try:
             self._owner.make_dir(os.fspath(path))
         except Exception as error:
@@ -645,7 +644,7 @@ cdef class BridgedFileSystem(FileSystem):
             _raise_exception(error, "cannot look for", path)
 
     def lock(self, path):
-        """Takes the lock that `path` stands for; release() gives it back."""
+        """Takes the lock that `path` stands for; release() releases it."""
         try:
             return self._owner.lock(os.fspath(path))
         except Exception as error:

@@ -2,21 +2,21 @@
 #
 #   chunk of 2 MiB, aligned, in a huge page where the system gives one
 #   +--------+---------+---------+---------+- - -+------+
-#   | header | frame   | free    | frame   |     | rest |     slots of one size: a block of the usual size
-#   +--------+---------+---------+---------+- - -+------+     and its frame's head fit one
+#   | header | frame   | free    | frame   |     | rest |     slots of one size: each fits a frame's header
+#   +--------+---------+---------+---------+- - -+------+     and a block of the target size
 #
-# What does not fit a slot, or would fill less than half of one, comes from malloc.
+# A frame that exceeds a slot, or would fill less than half of one, comes from malloc.
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
 from .platform cimport mutex_t
 
-cdef struct Frame:                   # starts a cache line when pooled: a reader's first look takes one line
+cdef struct Frame:                   # aligned to a cache line when pooled, so a reader's first access loads one line
     uint32_t references              # atomic; the cache (or the private owner) holds one, cursors one each
     uint32_t touched                 # atomic; 1 = read since the cache's hand last passed
     uint32_t size                    # bytes of `data`
-    uint32_t charge                  # bytes it takes in all
-    Frame **slot                     # where the table points here; NULL once unlinked or for a private frame
+    uint32_t charge                  # total bytes, including overhead
+    Frame **slot                     # the table's pointer to this frame; NULL if unlinked or private
     Frame *next                      # the cache's ring; guarded by its mutex
     Frame *previous
     FrameChunk *chunk                # NULL: the frame came from malloc
@@ -26,8 +26,8 @@ cdef struct FrameChunk:              # at the start of its 2 MiB
     FramePool *pool
     FrameChunk *next                 # ring of the chunks with a free slot; guarded by the pool's mutex
     FrameChunk *previous
-    char *free_slots                 # given back, chained by their first word
-    size_t unused_at                 # from here on never used
+    char *free_slots                 # freed slots, chained by their first word
+    size_t unused_at                 # offset of the first slot that was never used
     uint32_t used
 
 cdef struct FramePool:

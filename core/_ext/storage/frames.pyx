@@ -1,12 +1,12 @@
 """Frames: the memory that decoded blocks live in, packed into huge pages.
 
-Why not malloc alone: a cache of half a gigabyte spreads over 131,072 pages of 4 KiB, and a random read
-touches three or four of them in turn, each a walk through the page tables. In huge pages the walks are
-gone: random reads of 5 M keys gain a fifth (docs/decisions/0009-frames-in-huge-pages.md). Blocks are cut to
-one target size, so slots of one size waste little and nothing needs to be searched.
+With malloc alone, a cache of half a gigabyte spreads over 131,072 pages of 4 KiB, and a random read touches three or
+four of them, each with a walk through the page tables. Huge pages avoid these walks: random reads of 5 M keys gain a
+fifth (docs/decisions/0009-frames-in-huge-pages.md). Blocks have one target size, so slots of one size waste little and
+allocation needs no search.
 
-A slot is an odd multiple of 64 bytes: frames' heads spread over all sets of the
-processor's caches. Chunks whose frames are all free go back to the system, except one.
+A slot is an odd multiple of 64 bytes, so that frame headers spread over all sets of the processor's caches. Chunks
+whose frames are all free are unmapped, except one.
 """
 from libc.stdint cimport uint32_t
 from libc.stddef cimport size_t
@@ -29,7 +29,7 @@ cdef extern from *:
     const bint POOL_FRAMES "PHANTOMDB_POOL_FRAMES"
 
 cdef enum:
-    ALLOCATION_BYTES = 16            # what malloc keeps beside each piece, about
+    ALLOCATION_BYTES = 16            # malloc's approximate overhead per allocation
     FRAME_BYTES_MAX = 0x7FFFFFFF     # `size` and `charge` have 32 bits
     LINE_BYTES = 64
     POISON = 0xDB
@@ -62,7 +62,7 @@ cdef void frame_pool_free(FramePool *pool) noexcept nogil:
     free(pool)
 
 
-# 2 MiB at a multiple of 2 MiB: maps twice as much and gives back what lies around.
+# Maps 2 MiB aligned to 2 MiB, by mapping twice as much and unmapping the excess on both sides.
 cdef char *_map_chunk() noexcept nogil:
     cdef char *mapping = <char *> mmap(NULL, 2 * HUGE_PAGE_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS,
                                        -1, 0)
@@ -153,22 +153,22 @@ cdef void _give_slot(FrameChunk *chunk, char *slot) noexcept nogil:
 cdef Frame *frame_new(FramePool *pool, size_t size) noexcept nogil:
     cdef Frame *frame = NULL
     cdef FrameChunk *chunk = NULL
-    cdef size_t taken = sizeof(Frame) + size
+    cdef size_t charge = sizeof(Frame) + size
     if size > <size_t> FRAME_BYTES_MAX:
         return NULL
-    if POOL_FRAMES and pool != NULL and taken <= pool.slot_bytes and taken > pool.slot_bytes // 2:
+    if POOL_FRAMES and pool != NULL and charge <= pool.slot_bytes and charge > pool.slot_bytes // 2:
         frame = _take_slot(pool, &chunk)
     if chunk != NULL:
-        taken = pool.slot_bytes
-    else:                                # also when the system gives no further mapping
-        frame = <Frame *> malloc(taken)
-        taken += ALLOCATION_BYTES
+        charge = pool.slot_bytes
+    else:                                # also when mmap fails
+        frame = <Frame *> malloc(charge)
+        charge += ALLOCATION_BYTES
     if frame == NULL:
         return NULL
     memset(frame, 0, sizeof(Frame))
     frame.references = 1
     frame.size = <uint32_t> size
-    frame.charge = <uint32_t> taken
+    frame.charge = <uint32_t> charge
     frame.chunk = chunk
     count_birth(FRAME)
     return frame
@@ -191,9 +191,9 @@ cdef void frame_release(Frame *frame) noexcept nogil:
     count_death(FRAME)
 
 
-# ---- what tests see ------------------------------------------------------------------------------
+# ---- for tests -----------------------------------------------------------------------------------
 
 def poison_freed_frames(bint enabled):
-    """Overwrites frames before they are freed, so that a use after it shows. For tests; off by default."""
+    """Overwrites frames before they are freed, to expose a use after free. For tests; off by default."""
     global _poison
     _poison = enabled

@@ -1,1 +1,1 @@
-"""Ranges of keys in which there is nothing any more; what a reader need not go over."""
+"""Key ranges that are known to be empty, so that readers can skip them."""

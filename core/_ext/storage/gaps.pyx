@@ -1,4 +1,4 @@
-"""Ranges of keys in which there is nothing any more (gaps.pxd)."""
+"""Key ranges that are known to be empty (gaps.pxd)."""
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
@@ -67,7 +67,7 @@ cdef bint gaps_find(Gaps *gaps, const char *key, size_t key_size, uint64_t snaps
     return is_found
 
 
-# With the lock. `gap` is overwritten; False: no memory.
+# Overwrites `gap`; False: no memory. The caller holds the lock.
 cdef bint _set(Gap *gap, const char *start, size_t start_size, const char *stop, size_t stop_size,
                uint64_t since) noexcept nogil:
     cdef char *keys = <char *> malloc(start_size + stop_size + 8)       # compare_keys reads words
@@ -83,18 +83,18 @@ cdef bint _set(Gap *gap, const char *start, size_t start_size, const char *stop,
 
 cdef void _put(Gaps *gaps, const char *start, size_t start_size, const char *stop, size_t stop_size,
                uint64_t since) noexcept nogil:
-    cdef Gap made
-    cdef uint32_t place = gaps.count
-    if compare_keys(start, start_size, stop, stop_size) >= 0 or not _set(&made, start, start_size, stop, stop_size,
+    cdef Gap gap
+    cdef uint32_t index = gaps.count
+    if compare_keys(start, start_size, stop, stop_size) >= 0 or not _set(&gap, start, start_size, stop, stop_size,
                                                                          since):
         return
-    if place == <uint32_t> MOST_GAPS:
-        place = gaps.next_victim
-        gaps.next_victim = (place + 1) % <uint32_t> MOST_GAPS
-        free(gaps.gaps[place].keys)
+    if index == <uint32_t> MAX_GAPS:
+        index = gaps.next_victim
+        gaps.next_victim = (index + 1) % <uint32_t> MAX_GAPS
+        free(gaps.gaps[index].keys)
     else:
-        store_u32(&gaps.count, place + 1)
-    gaps.gaps[place] = made
+        store_u32(&gaps.count, index + 1)
+    gaps.gaps[index] = gap
 
 
 cdef void gaps_cut(Gaps *gaps, const char *key, size_t key_size) noexcept nogil:
@@ -115,27 +115,27 @@ cdef void gaps_cut(Gaps *gaps, const char *key, size_t key_size) noexcept nogil:
         store_u32(&gaps.count, gaps.count - 1)
         after.data, after.capacity = NULL, 0
         if hold(&after, key, key_size) == 0:
-            after.data[key_size] = 0                        # the first key behind it
+            after.data[key_size] = 0                        # the next possible key
             _put(gaps, after.data, key_size + 1, old.keys + old.start_size, old.stop_size, old.since)
-        if gaps.count < <uint32_t> MOST_GAPS:
+        if gaps.count < <uint32_t> MAX_GAPS:
             _put(gaps, old.keys, old.start_size, key, key_size, old.since)
         free(after.data)
         free(old.keys)
         mutex_unlock(&gaps.mutex)
-        return                                              # they are disjoint
+        return                                              # gaps are disjoint
 
 
 cdef void gaps_add(Gaps *gaps, const Held *start, const Held *stop, uint64_t since) noexcept nogil:
     cdef const char *low = start.data
     cdef const char *high = stop.data
     cdef size_t low_size = start.size, high_size = stop.size
-    cdef Gap joined[MOST_GAPS]
+    cdef Gap joined[MAX_GAPS]
     cdef const Gap *gap
     cdef uint32_t i = gaps.count, count = 0
     if compare_keys(low, low_size, high, high_size) >= 0:
         return
     mutex_lock(&gaps.mutex)
-    while i:                                                # those that it touches become one with it
+    while i:                                                # merge the gaps that touch the new one
         i -= 1
         gap = &gaps.gaps[i]
         if (compare_keys(gap.keys, gap.start_size, high, high_size) > 0

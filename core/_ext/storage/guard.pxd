@@ -1,11 +1,11 @@
-# Read guard: a reader announces itself with one atomic increment and leaves with one decrement;
-# whoever has unlinked memory frees it only when every reader that might still see it has left.
-# (Sleepable RCU after McKenney: two counters, new readers use one while the other drains.)
+# Read guard: a reader announces itself with one atomic increment and leaves with one decrement. Unlinked memory is
+# freed only when every reader that might still see it has left. (Sleepable RCU after McKenney: two counters, new
+# readers use one while the other drains.)
 #
 #   reader:     token = guard_enter(g); p = load_ptr(&shared); ... use p ...; guard_exit(g, token)
 #   reclaimer:  store_ptr(&shared, new); guard_defer(g, free_function, old)
 #
-# A reader may block while inside (read a block); that only delays freeing, never correctness.
+# A reader may block while inside, for example to read a block; that only delays freeing.
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
@@ -23,7 +23,7 @@ ctypedef void (*deferred_free)(void *) noexcept nogil
 cdef struct Deferred:
     deferred_free function
     void *argument
-    size_t size                      # bytes it will give back, for accounting
+    size_t size                      # bytes that it frees, for accounting
     Deferred *next
 
 cdef struct Guard:

@@ -15,7 +15,7 @@ Why it is safe. An item in `draining` was unlinked before the batch started. A r
 still see it counted itself in before the unlinking (its increment and our fence are sequentially
 consistent) and stays counted in one stripe of one side until it leaves. So after the batch
 started, each stripe of each side must be read as zero once; the reads may happen at any time and
-in any order, and a side that was seen empty may fill again: whoever came later cannot find the item.
+in any order, and a side that was seen empty may fill again: later readers cannot find the item.
 
 Why it ends. A side that newcomers still use might never be seen empty. When the other one was,
 `parity` is flipped and this side starts to drain. The flip serves progress only: a reader that read
@@ -38,7 +38,7 @@ cdef extern from "sched.h" nogil:
     int sched_yield() noexcept
 
 cdef enum:
-    # beyond either of these guard_defer itself tries to free; below, it costs one lock and one push
+    # guard_defer tries to free beyond either limit; below them, it costs one lock and one push
     POLL_ITEMS = 64
     POLL_BYTES = 1 << 20
     # how often guard_synchronize yields before it sleeps; a read is usually over by then
@@ -58,8 +58,8 @@ cdef Guard *guard_new() noexcept nogil:
     return guard
 
 
-# Runs and frees the whole list; returns how many bytes that gave back. Never under the mutex: the
-# functions may take locks and may defer more.
+# Runs and frees the whole list; returns the bytes freed. Never under the mutex: the functions may take locks and may
+# defer more.
 cdef size_t _run(Deferred *item, size_t *count) noexcept nogil:
     cdef Deferred *following
     cdef size_t size = 0
@@ -99,7 +99,7 @@ cdef bint _side_is_empty(Guard *guard, uint32_t side) noexcept nogil:
     return True
 
 
-# One look at the counters, under the mutex. 1: a batch has drained, it is now the caller's in `out`.
+# Checks the counters once, under the mutex. 1: a batch has drained, and the caller receives it in `out`.
 cdef bint _advance(Guard *guard, Deferred **out) noexcept nogil:
     cdef uint32_t side
     if guard.started == guard.detached:
@@ -121,7 +121,7 @@ cdef bint _advance(Guard *guard, Deferred **out) noexcept nogil:
             set_relaxed_u32(&guard.parity, 1 - side)
         return False
     if guard.detached != guard.finished:
-        return False                 # the batch before is being freed; its thread comes back for this one
+        return False                 # the previous batch is being freed; its thread will also free this one
     out[0] = guard.draining
     guard.draining = NULL
     guard.detached += 1
@@ -146,7 +146,7 @@ cdef void guard_defer(Guard *guard, deferred_free function, void *argument, size
     cdef Deferred *item = <Deferred *> malloc(sizeof(Deferred))
     cdef bint poll
     if item == NULL:
-        return                       # no memory: to lose `argument` is the one safe thing left
+        return                       # no memory: leaking `argument` is the only safe choice
     item.function = function
     item.argument = argument
     item.size = size
@@ -166,7 +166,7 @@ cdef void guard_synchronize(Guard *guard) noexcept nogil:
     cdef bint done = False
     cdef int turn = 0
     mutex_lock(&guard.mutex)
-    # The first batch to start from now on holds all that waits now, and comes after all that drains.
+    # The next batch to start contains everything that is waiting now, and follows the batch that is draining.
     target = guard.started + 1
     if guard.requested < target:
         guard.requested = target
@@ -185,7 +185,7 @@ cdef void guard_synchronize(Guard *guard) noexcept nogil:
             sleep_us(SLEEP_US)
 
 
-# ---- what tests see ------------------------------------------------------------------------------
+# ---- for tests -----------------------------------------------------------------------------------
 
 cdef void _count_call(void *argument) noexcept nogil:
     add_u64(<uint64_t *> argument, 1)
@@ -290,7 +290,7 @@ cdef class GuardProbe:
                 token = guard_enter(self.guard)
                 cell = <Cell *> load_ptr(&self.shared)
                 if cell != NULL:
-                    for pause in range(<int> (reads & 63)):     # stay inside for differently long
+                    for pause in range(<int> (reads & 63)):     # vary the time spent inside
                         if load_u64(&cell.check) != ~load_u64(&cell.value):
                             damaged += 1
                             break

@@ -1,6 +1,6 @@
-"""Handover: what was cached of tables that a compaction replaced gets cached of the tables it made."""
+"""Handover: after a compaction, the keys that were cached from its input tables are cached from its outputs."""
 from phantomdb.core._ext.storage.table import TableHandle
 
-def hand_over(replaced: TableHandle, made: list[TableHandle]) -> None:
-    """Caches of the tables `made` (ascending, disjoint) what is cached of `replaced`, which new readers no longer
-    see. Advice: where a block cannot be read it stops in silence, and whoever needs that block gets the error."""
+def hand_over(replaced: TableHandle, outputs: list[TableHandle]) -> None:
+    """Caches those blocks of `outputs` (ascending, disjoint) whose keys are cached from `replaced`, which new readers
+    no longer see. Best effort: it stops silently at an unreadable block, whose next reader gets the error."""

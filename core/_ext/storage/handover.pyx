@@ -1,10 +1,10 @@
-"""Handover: what was cached of tables that a compaction replaced gets cached of the tables it made.
+"""Handover: after a compaction, the keys that were cached from its input tables are cached from its outputs.
 
     replaced   [a..c][d..f]*[g..k]*[l..p]      * cached: some keys of each such block are looked up
-    made       [a..e]*[f..j]*[k..p]*             in the new tables, and the blocks they are in get cached
+    outputs     [a..e]*[f..j]*[k..p]*             in the new tables, and the blocks they are in get cached
 
-Without it each compaction empties the cache of what it touched, and readers fill it again one miss at a
-time. The old block leaves the cache when the new one enters, so that the budget holds no pair of both.
+Otherwise each compaction would empty the cache of the keys that it touched, and readers would refill it one miss at a
+time. The old block leaves the cache as the new one enters, so that the budget never holds both.
 """
 from libc.stdint cimport UINT32_MAX, uint32_t
 from libc.stddef cimport size_t
@@ -40,15 +40,15 @@ cdef int _seek_entry(Cursor *cursor, const char *block, uint32_t index, Buffer *
     return cursor.seek(cursor, key.data, prefix_size + entry.suffix_size)
 
 
-# The caller holds references on table and cursor; the table's reader cannot change while we are in the guard.
-cdef int _hand_over_block(Table *table, uint32_t number, Cursor *cursor, Buffer *key, bint *found) noexcept nogil:
+# The caller holds references to the table and the cursor; the guard keeps the table's reader alive.
+cdef int _hand_over_block(Table *table, uint32_t number, Cursor *cursor, Buffer *key, bint *has_block) noexcept nogil:
     cdef uint32_t token = guard_enter(table.owner.guard)
     cdef TableReader *reader = <TableReader *> load_ptr(<void **> &table.reader)
     cdef Frame *frame = NULL
     cdef uint32_t count, i
     cdef int status = OK
-    found[0] = reader != NULL and number < reader.block_count
-    if found[0]:
+    has_block[0] = reader != NULL and number < reader.block_count
+    if has_block[0]:
         frame = <Frame *> load_ptr(<void **> &reader.frames[number])
     if frame != NULL:
         frame_retain(frame)
@@ -63,28 +63,28 @@ cdef int _hand_over_block(Table *table, uint32_t number, Cursor *cursor, Buffer 
     return status
 
 
-def hand_over(TableHandle replaced not None, list made not None):
-    """Caches of the tables `made` (ascending, disjoint) what is cached of `replaced`, which new readers no longer
-    see. Advice: where a block cannot be read it stops in silence, and whoever needs that block gets the error."""
-    cdef Table **tables = <Table **> malloc((len(made) + 1) * sizeof(Table *))
+def hand_over(TableHandle replaced not None, list outputs not None):
+    """Caches those blocks of `outputs` (ascending, disjoint) whose keys are cached from `replaced`, which new readers
+    no longer see. Best effort: it stops silently at an unreadable block, whose next reader gets the error."""
+    cdef Table **tables = <Table **> malloc((len(outputs) + 1) * sizeof(Table *))
     cdef TableHandle handle
     cdef Cursor *cursor
     cdef Buffer key
     cdef uint32_t number = 0
     cdef size_t count = 0
-    cdef bint found = True
+    cdef bint has_block = True
     cdef int status = OK
     if tables == NULL:
         raise MemoryError()
-    for handle in made:
+    for handle in outputs:
         tables[count] = handle.table
         count += 1
     key.data = NULL
     key.size = key.capacity = 0
     with nogil:
         cursor = tables_cursor(tables, count, UINT32_MAX, 0)
-        while cursor != NULL and found and status >= 0:
-            status = _hand_over_block(replaced.table, number, cursor, &key, &found)
+        while cursor != NULL and has_block and status >= 0:
+            status = _hand_over_block(replaced.table, number, cursor, &key, &has_block)
             number += 1
         if cursor != NULL:
             cursor.free(cursor)

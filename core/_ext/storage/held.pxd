@@ -1,4 +1,4 @@
-# A copy of bytes that must outlive a cursor's next move. One owner, who frees `data`.
+# A copy of bytes that must outlive a cursor's next move. Its one owner frees `data`.
 from libc.stddef cimport size_t
 from libc.stdlib cimport malloc, realloc
 from libc.string cimport memcmp, memcpy
@@ -10,7 +10,7 @@ cdef struct Held:
     size_t size
     size_t capacity
 
-# Copies; leaves room for one byte more, so that key_after needs none.
+# Copies the bytes, leaving room for one more so that key_after never allocates.
 cdef inline int hold(Held *held, const char *data, size_t size) noexcept nogil:
     cdef size_t capacity
     cdef char *grown
@@ -29,18 +29,18 @@ cdef inline int hold(Held *held, const char *data, size_t size) noexcept nogil:
 cdef inline bint holds(const Held *held, const char *data, size_t size) noexcept nogil:
     return held.size == size and memcmp(held.data, data, size) == 0
 
-# The smallest key after the held one: the same with a zero byte behind it. Its size is held.size + 1.
+# The smallest key after the held one: the same key with a zero byte appended. Its size is held.size + 1.
 cdef inline const char *key_after(Held *held) noexcept nogil:
     held.data[held.size] = 0
     return held.data
 
-# A copy of its own of `given`, which may be NULL; 0, or NO_MEMORY.
-cdef inline int copy_bytes(const char *given, size_t size, char **out, size_t *out_size) noexcept nogil:
+# Allocates a copy of `source`, which may be NULL. Returns 0 or NO_MEMORY.
+cdef inline int copy_bytes(const char *source, size_t size, char **out, size_t *out_size) noexcept nogil:
     out_size[0] = size
-    if given == NULL:
+    if source == NULL:
         return 0
     out[0] = <char *> malloc(size + 1)
     if out[0] == NULL:
         return NO_MEMORY
-    memcpy(out[0], given, size)
+    memcpy(out[0], source, size)
     return 0

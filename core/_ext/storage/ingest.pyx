@@ -1,11 +1,11 @@
-"""Turns sorted pairs into finished tables, past log and memtable; storage/ingest.py makes them part of the database.
+"""Writes sorted pairs as finished tables, bypassing log and memtable; storage/ingest.py installs them.
 
     pairs --in key order--> slot -> partition -> its open table --full--> finished, synced, another is begun
                        \\-> value log, for values over the threshold
-    what a transaction wrote beyond its memory: the same, but for values, which are in the value log already
+    spilled writes of a transaction: the same, except that their large values are already in the value log
 
-The tables are written before anyone knows their commit timestamp, so all their entries have timestamp 0; the
-tree adds the real one (TableMeta.base_ts) to whatever is read from them.
+The tables are written before their commit timestamp is known, so all their entries have timestamp 0; the tree adds the
+real one (TableMeta.base_ts) to every entry read from them.
 """
 cimport cython
 import os
@@ -34,8 +34,8 @@ cdef extern from "Python.h":
     int PyErr_CheckSignals() except -1
 
 cdef enum:
-    SHOWN_KEY_BYTES = 40             # of a key in an error
-    ROWS_AT_A_TIME = 65536           # between two looks for Ctrl-C
+    KEY_TEXT_BYTES = 40              # of a key in an error
+    ROWS_AT_A_TIME = 65536           # between two checks for Ctrl-C
     ALL_KEYS_BYTES = 9
 
 cdef const char *ALL_KEYS = b"\xff\xff\xff\xff\xff\xff\xff\xff\xff"
@@ -46,14 +46,14 @@ cdef struct Output:                  # one partition's open table
     uint64_t number
 
 
-def _shown(bytes key not None):
-    return repr(key[:SHOWN_KEY_BYTES]) + ("..." if len(key) > SHOWN_KEY_BYTES else "")
+def _key_text(bytes key not None):
+    return repr(key[:KEY_TEXT_BYTES]) + ("..." if len(key) > KEY_TEXT_BYTES else "")
 
 
 @cython.final
-@cython.no_gc_clear                  # its end needs the engine
+@cython.no_gc_clear                  # __dealloc__ needs the engine
 cdef class IngestWriter:
-    """Writes the tables of one ingest. As long as it is not closed no value file is removed."""
+    """Writes the tables of one ingest. No value file is removed until it is closed."""
     cdef Engine engine
     cdef uint8_t prefix              # of add_all()
     cdef TableOptions options
@@ -63,7 +63,7 @@ cdef class IngestWriter:
     cdef list _paths                 # of all tables, finished or not
     cdef uint32_t _value_turn
     cdef readonly uint64_t count     # pairs so far
-    cdef readonly list tables        # what the writer of each finished table reports, with number and partition
+    cdef readonly list tables        # the summary of each finished table, with number and partition
     cdef readonly bytes first        # the first internal key
 
     def __cinit__(self, Engine engine not None, uint8_t prefix, *, size_t block_bytes, bint compress,
@@ -88,13 +88,13 @@ cdef class IngestWriter:
         return PyBytes_FromStringAndSize(self.last_key.data, self.last_key.size)
 
     def add_all(self, pairs not None):
-        """Adds (key, value) pairs, which must go on in key order."""
+        """Adds (key, value) pairs, which must continue in key order."""
         for key, value in (pairs.items() if hasattr(pairs, "items") else pairs):
             self.add(key, value)
 
     cdef int add(self, object key, object value) except -1:
-        cdef Key built
-        cdef Input given
+        cdef Key internal_key
+        cdef Input value_bytes
         cdef ValuePointer pointer
         cdef Output *output
         cdef int kind = KIND_PUT, status = self.engine.check_usable()
@@ -103,40 +103,42 @@ cdef class IngestWriter:
             raise_status(status)
         if value is None:
             raise TypeError("a value must be bytes or a buffer, not NoneType (an ingest cannot delete)")
-        given.data, given.size, given.is_buffer = NULL, 0, False
-        key_build(&built, self.prefix, key)
+        value_bytes.data, value_bytes.size, value_bytes.is_buffer = NULL, 0, False
+        key_build(&internal_key, self.prefix, key)
         try:
-            self.check_order(&built)
-            input_open(&given, value, "a value")
-            if given.size > self.engine.value_threshold:
-                self.store_value(&built, &given, &pointer)
-                input_close(&given)
-                given.data, given.size, given.is_buffer = <const char *> &pointer, sizeof(ValuePointer), False
+            self.check_order(&internal_key)
+            input_open(&value_bytes, value, "a value")
+            if value_bytes.size > self.engine.value_threshold:
+                self.store_value(&internal_key, &value_bytes, &pointer)
+                input_close(&value_bytes)
+                value_bytes.data, value_bytes.size = <const char *> &pointer, sizeof(ValuePointer)
+                value_bytes.is_buffer = False
                 kind = KIND_POINTER
             if self.engine.partition_count > 1:
                 partition = self.engine.partition_of(
-                    slot_of_hash(key_hash(built.data + PREFIX_BYTES, built.size - PREFIX_BYTES)))
+                    slot_of_hash(key_hash(internal_key.data + PREFIX_BYTES, internal_key.size - PREFIX_BYTES)))
             output = &self.outputs[partition]
             if output.writer != NULL and table_writer_size(output.writer) >= self.target_bytes:
                 self.finish_table(partition)
             if output.writer == NULL:
                 self.open_table(output)
-            status = table_writer_add(output.writer, built.data, built.size, 0, kind, given.data, given.size)
+            status = table_writer_add(output.writer, internal_key.data, internal_key.size, 0, kind, value_bytes.data,
+                                      value_bytes.size)
             if status >= 0:
-                status = buffer_set(&self.last_key, built.data, built.size)
+                status = buffer_set(&self.last_key, internal_key.data, internal_key.size)
             if status < 0:
                 raise_status(status)
             if self.first is None:
-                self.first = built.data[:built.size]
+                self.first = internal_key.data[:internal_key.size]
             self.count += 1
         finally:
-            input_close(&given)
-            key_free(&built)
+            input_close(&value_bytes)
+            key_free(&internal_key)
         return 0
 
     def add_writes(self, TransactionCore core not None, check not None):
-        """Adds what a transaction has written, deletes included, in any keyspace. `check` is called now and then: it
-        raises when this is to end."""
+        """Adds a transaction's writes to all keyspaces, including deletes. `check` is called periodically, and raises
+        to cancel."""
         cdef Cursor *source = NULL
         cdef uint32_t full = 0
         cdef int moved
@@ -163,7 +165,8 @@ cdef class IngestWriter:
                 source.free(source)
 
     cdef int add_rows(self, Cursor *source, uint32_t *full) noexcept nogil:
-        """Some of them, up to one whose partition needs another table, `full`. As a move."""
+        """Adds a batch of rows, stopping early at one whose partition (`full`) needs a new table. Returns the result of
+        the last cursor move."""
         cdef uint32_t partition = 0, count = 0
         cdef Output *output
         cdef int status = self.engine.check_usable(), moved = 1
@@ -192,20 +195,20 @@ cdef class IngestWriter:
             return 0
         order = compare_keys(self.last_key.data, self.last_key.size, key.data, key.size)
         if order >= 0:
-            shown = _shown(key.data[PREFIX_BYTES:key.size])
-            after = _shown(self.last_key.data[PREFIX_BYTES:self.last_key.size])
-            message = (f"key {shown} is given twice" if order == 0 else f"key {shown} comes after {after}, but pairs "
-                       "must be sorted by key").encode()
+            current = _key_text(key.data[PREFIX_BYTES:key.size])
+            previous = _key_text(self.last_key.data[PREFIX_BYTES:self.last_key.size])
+            message = (f"key {current} is given twice" if order == 0
+                       else f"key {current} comes after {previous}, but pairs must be sorted by key").encode()
             raise_status(fail(INVALID, message, NULL, <uint64_t> NO_OFFSET))
         return 0
 
-    cdef int store_value(self, const Key *key, const Input *given, ValuePointer *pointer) except -1:
+    cdef int store_value(self, const Key *key, const Input *value, ValuePointer *pointer) except -1:
         cdef int status
-        if given.size > MAX_VALUE_BYTES:
+        if value.size > MAX_VALUE_BYTES:
             raise_status(fail(TOO_LARGE, "a value is larger than 1 GiB (MAX_VALUE_BYTES)", NULL,
                               <uint64_t> NO_OFFSET))
         with nogil:                  # synced once, before the tables are installed
-            status = value_log_append(self.engine.values, key.data, key.size, given.data, given.size, pointer)
+            status = value_log_append(self.engine.values, key.data, key.size, value.data, value.size, pointer)
         if status < 0:
             raise_status(status)
         return 0
@@ -247,7 +250,7 @@ cdef class IngestWriter:
                 self.finish_table(partition)
 
     def discard(self):
-        """Removes all tables; one that cannot be removed is left for the next open to find."""
+        """Removes all tables; if one cannot be removed, the next open removes it."""
         cdef const char *path
         self.close()
         for name in self._paths:
@@ -257,7 +260,7 @@ cdef class IngestWriter:
         self._paths.clear()
 
     def close(self):
-        """Gives back memory; value files may go again. Closing twice is fine."""
+        """Frees memory and allows value files to be removed again. Closing twice is fine."""
         cdef uint32_t partition
         for partition in range(self.engine.partition_count):
             table_writer_free(self.outputs[partition].writer)

@@ -47,26 +47,26 @@ cdef inline void input_close(Input *value) noexcept:
 
 # Fills `out` with prefix and key; `key_free` after use.
 cdef inline int key_build(Key *out, uint8_t prefix, object key) except -1:
-    cdef Input given
-    input_open(&given, key, "a key")
-    if given.size > MAX_KEY_BYTES:
-        input_close(&given)
+    cdef Input user_key
+    input_open(&user_key, key, "a key")
+    if user_key.size > MAX_KEY_BYTES:
+        input_close(&user_key)
         return key_too_long()
-    out.size = given.size + PREFIX_BYTES
+    out.size = user_key.size + PREFIX_BYTES
     out.data = out.storage
     if out.size > INLINE_KEY_BYTES:
         out.data = <char *> malloc(out.size)
         if out.data == NULL:
-            input_close(&given)
+            input_close(&user_key)
             raise MemoryError()
     out.data[0] = <char> prefix
-    memcpy(out.data + PREFIX_BYTES, given.data, given.size)
-    input_close(&given)
+    memcpy(out.data + PREFIX_BYTES, user_key.data, user_key.size)
+    input_close(&user_key)
     return 0
 
 cdef inline void key_free(Key *key) noexcept nogil:
     if key.data != key.storage:
         free(key.data)
 
-# A bound of a range: an open start (None) is the keyspace's first possible key, an open stop the one after its last.
+# A bound of a range. An open start (None) is the keyspace's first possible key; an open stop follows its last.
 cdef int bound_build(Key *out, uint8_t prefix, object bound, bint is_stop) except -1

@@ -1,4 +1,4 @@
-"""Arguments a user hands in as keys and values: `bytes` or anything with the buffer protocol."""
+"""A user's keys and values as arguments: `bytes` or anything with the buffer protocol."""
 from libc.stdint cimport uint8_t, uint64_t
 
 from .status cimport NO_OFFSET, TOO_LARGE, fail, raise_status
@@ -10,7 +10,7 @@ cdef int key_too_long() except -1:
 
 
 cdef int not_bytes(object value, str what) except -1:
-    hint = "; of a text they are text.encode()" if isinstance(value, str) else ""
+    hint = "; use str.encode()" if isinstance(value, str) else ""
     raise TypeError(f"{what} must be bytes or a buffer, not {type(value).__name__}{hint}")
 
 

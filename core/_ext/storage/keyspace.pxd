@@ -19,12 +19,12 @@ cdef int store_value(Engine engine, const char *key, size_t key_size, const char
                      char *pointer) except -1
 # Commits `data`, waiting without the GIL where needed; returns the commit timestamp.
 cdef uint64_t commit_payload(Engine engine, const char *data, size_t size) except 0
-# The value behind a row found in a view: plain bytes, or read from the value log.
+# The value of a row found in a view: its inline bytes, or those in the value log.
 cdef object load_value(Engine engine, int kind, const char *value, size_t value_size)
 # What `key` holds at `snapshot` (0: the newest), or None.
 cdef object read_key(Engine engine, uint8_t prefix, object key, uint64_t snapshot)
 
-cdef struct Wanted:                  # one key of a multi_get
+cdef struct Lookup:                  # one key of a multi_get
     Key key
     uint64_t hash_value
     uint32_t partition

@@ -10,7 +10,7 @@ from phantomdb.core._ext.storage.scan import Scan
 _Pairs: TypeAlias = Mapping[bytes, Buffer | None] | Iterable[tuple[Buffer, Buffer | None]]
 
 class Reader:
-    """What a keyspace and a snapshot of it have in common: reading."""
+    """The read operations that a keyspace and its snapshots share."""
 
     def __init__(self, engine: Engine, prefix: int) -> None: ...
     @property
@@ -29,8 +29,8 @@ class Reader:
     def range_scan(self, start: Buffer | None, count: int) -> list[tuple[bytes, bytes]]:
         """The first `count` pairs with key >= start: scan() for short ranges, in one call."""
     def changed_since(self, timestamp: int, start: Buffer | None = None, stop: Buffer | None = None) -> bool:
-        """Whether a key with start <= key < stop was written or deleted after commit timestamp `timestamp`; True also
-        when that is so long ago that nobody can tell."""
+        """Whether a key with start <= key < stop was written or deleted after commit timestamp `timestamp`. Also True
+        if the timestamp is too old to tell."""
     def __iter__(self) -> Scan: ...
 
 class KeySpace(Reader):

@@ -1,7 +1,7 @@
 """Keyspaces and snapshots: bytes in, bytes out.
 
-A point read runs with the GIL as long as all it needs is in memory (that takes less time than giving
-the GIL away and getting it back) and starts over without the GIL when a block must be read from disk.
+A point read keeps the GIL while all that it needs is in memory, because that takes less time than releasing and
+reacquiring the GIL. It starts over without the GIL when a block must be read from disk.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
@@ -25,9 +25,9 @@ from .values cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_
 from .view cimport View, view_changed_range, view_get, view_prefetch
 
 cdef enum:
-    ENTRY_BYTES = 96                 # at most, of a memtable for each write beside key and value
+    ENTRY_BYTES = 96                 # a memtable's maximum overhead per write
     STACK_PAYLOAD_BYTES = 8192       # a single put up to this size is encoded on the stack
-    GIL_COMMIT_BYTES = 32768         # larger commits give the GIL away at once
+    GIL_COMMIT_BYTES = 32768         # larger commits release the GIL at once
     PREFETCH_KEYS = 16
 
 
@@ -72,30 +72,31 @@ cdef inline uint32_t slot_for(Engine engine, const char *key, size_t key_size) n
 
 
 cdef int payload_add(Engine engine, Payload *payload, uint8_t prefix, object key, object value) except -1:
-    cdef Key built
-    cdef Input given
+    cdef Key internal_key
+    cdef Input value_bytes
     cdef char pointer[VALUE_POINTER_BYTES]
     cdef int kind = KIND_PUT
-    given.data, given.size, given.is_buffer = NULL, 0, False
-    key_build(&built, prefix, key)
+    value_bytes.data, value_bytes.size, value_bytes.is_buffer = NULL, 0, False
+    key_build(&internal_key, prefix, key)
     try:
         if value is None:
             kind = KIND_DELETE
         else:
-            input_open(&given, value, "a value")
-            if given.size > engine.value_threshold:
-                if given.size > MAX_VALUE_BYTES:
+            input_open(&value_bytes, value, "a value")
+            if value_bytes.size > engine.value_threshold:
+                if value_bytes.size > MAX_VALUE_BYTES:
                     value_too_large()
-                store_value(engine, built.data, built.size, given.data, given.size, pointer)
-                input_close(&given)
-                given.data, given.size, given.is_buffer = pointer, sizeof(ValuePointer), False
+                store_value(engine, internal_key.data, internal_key.size, value_bytes.data, value_bytes.size, pointer)
+                input_close(&value_bytes)
+                value_bytes.data, value_bytes.size, value_bytes.is_buffer = pointer, sizeof(ValuePointer), False
                 kind = KIND_POINTER
-        payload_reserve(payload, operation_size(built.size, given.size))
-        payload.size = operation_put(payload.data + payload.size, kind, slot_for(engine, built.data, built.size),
-                                     built.data, built.size, given.data, given.size) - payload.data
+        payload_reserve(payload, operation_size(internal_key.size, value_bytes.size))
+        payload.size = operation_put(payload.data + payload.size, kind,
+                                     slot_for(engine, internal_key.data, internal_key.size), internal_key.data,
+                                     internal_key.size, value_bytes.data, value_bytes.size) - payload.data
     finally:
-        input_close(&given)
-        key_free(&built)
+        input_close(&value_bytes)
+        key_free(&internal_key)
     return 0
 
 
@@ -143,9 +144,9 @@ cdef object load_value(Engine engine, int kind, const char *value, size_t value_
 
 
 cdef object read_slowly(Engine engine, uint32_t partition, Key *key, uint64_t hash_value, uint64_t snapshot):
-    """The same read with permission to wait for the disk."""
+    """Repeats a read without the GIL, so that it may wait for the disk."""
     cdef View *view
-    cdef Found found
+    cdef Found version
     cdef int status
     cdef uint32_t token
     cdef object value = None
@@ -155,10 +156,10 @@ cdef object read_slowly(Engine engine, uint32_t partition, Key *key, uint64_t ha
         if status == 0:
             view = <View *> load_ptr(<void **> &engine.view)
             status = view_get(view, partition, key.data, key.size, hash_value,
-                              snapshot if snapshot else load_u64(&engine.visible_ts), True, &found)
+                              snapshot if snapshot else load_u64(&engine.visible_ts), True, &version)
     try:
         if status == 1:
-            value = load_value(engine, found.kind, found.value, found.value_size)
+            value = load_value(engine, version.kind, version.value, version.value_size)
     finally:
         guard_exit(engine.guard, token)
     if status < 0:
@@ -167,44 +168,44 @@ cdef object read_slowly(Engine engine, uint32_t partition, Key *key, uint64_t ha
 
 
 cdef object read_key(Engine engine, uint8_t prefix, object key, uint64_t snapshot):
-    cdef Key built
-    cdef Found found
+    cdef Key internal_key
+    cdef Found version
     cdef View *view
     cdef uint64_t hash_value
     cdef uint32_t token, partition = 0
     cdef int status
     cdef object value = None
-    key_build(&built, prefix, key)
-    hash_value = key_hash(built.data, built.size)
+    key_build(&internal_key, prefix, key)
+    hash_value = key_hash(internal_key.data, internal_key.size)
     if engine.partition_count > 1:
-        partition = engine.partition_of(slot_for(engine, built.data, built.size))
+        partition = engine.partition_of(slot_for(engine, internal_key.data, internal_key.size))
     token = guard_enter(engine.guard)
     status = engine.check_usable()
     if status == 0:
         view = <View *> load_ptr(<void **> &engine.view)
-        status = view_get(view, partition, built.data, built.size, hash_value,
-                          snapshot if snapshot else load_u64(&engine.visible_ts), False, &found)
-    if status == 1 and found.kind == KIND_PUT:
+        status = view_get(view, partition, internal_key.data, internal_key.size, hash_value,
+                          snapshot if snapshot else load_u64(&engine.visible_ts), False, &version)
+    if status == 1 and version.kind == KIND_PUT:
         try:
-            value = PyBytes_FromStringAndSize(found.value, found.value_size)
+            value = PyBytes_FromStringAndSize(version.value, version.value_size)
         finally:
             guard_exit(engine.guard, token)
-            key_free(&built)
+            key_free(&internal_key)
         return value
     guard_exit(engine.guard, token)
     try:
         if status == BUSY or status == 1:
-            value = read_slowly(engine, partition, &built, hash_value, snapshot)
+            value = read_slowly(engine, partition, &internal_key, hash_value, snapshot)
         elif status < 0:
             raise_status(status)
     finally:
-        key_free(&built)
+        key_free(&internal_key)
     return value
 
 
-@cython.no_gc_clear                  # its end needs the engine, also inside a dying cycle
+@cython.no_gc_clear                  # __dealloc__ needs the engine, even in a garbage cycle
 cdef class Reader:
-    """What a keyspace and a snapshot of it have in common: reading."""
+    """The read operations that a keyspace and its snapshots share."""
 
     def __init__(self, Engine engine not None, uint8_t prefix):
         self.engine, self.prefix = engine, prefix
@@ -252,8 +253,8 @@ cdef class Reader:
         return rows
 
     def changed_since(self, uint64_t timestamp, start=None, stop=None):
-        """Whether a key with start <= key < stop was written or deleted after commit timestamp `timestamp`; True also
-        when that is so long ago that nobody can tell."""
+        """Whether a key with start <= key < stop was written or deleted after commit timestamp `timestamp`. Also True
+        if the timestamp is too old to tell."""
         cdef Key low, high
         cdef uint32_t token
         cdef int status
@@ -268,7 +269,8 @@ cdef class Reader:
                 if status == 0:
                     status = view_changed_range(<View *> load_ptr(<void **> &self.engine.view), low.data, low.size,
                                                 high.data, high.size, timestamp)
-                if status == 0 and self.engine.has_forgotten(timestamp):      # asked last: what was looked at is older
+                # Checked last, so that it covers the view just read.
+                if status == 0 and self.engine.has_forgotten(timestamp):
                     status = 1
                 guard_exit(self.engine.guard, token)
         finally:
@@ -282,31 +284,32 @@ cdef class Reader:
         return self.scan()
 
 
-cdef object read_group(Engine engine, View *view, Wanted *wanted, uint32_t count, uint64_t snapshot, list values):
-    """Appends the values of a group of keys; inside the guard. The memory of the whole group is requested, step by
-    step, before the first key is looked at, so that their cache misses overlap."""
-    cdef Found found
+cdef object read_group(Engine engine, View *view, Lookup *lookups, uint32_t count, uint64_t snapshot, list values):
+    """Appends the values of a group of keys; inside the guard. The whole group is prefetched in steps before the first
+    key is read, so that the cache misses overlap."""
+    cdef Found version
     cdef uint32_t i
     cdef int step, status
     for step in range(3):
         for i in range(count):
-            view_prefetch(view, wanted[i].partition, wanted[i].key.data, wanted[i].key.size, wanted[i].hash_value, step)
+            view_prefetch(view, lookups[i].partition, lookups[i].key.data, lookups[i].key.size, lookups[i].hash_value,
+                          step)
     for i in range(count):
-        status = view_get(view, wanted[i].partition, wanted[i].key.data, wanted[i].key.size, wanted[i].hash_value,
-                          snapshot, False, &found)
-        if status == 1 and found.kind == KIND_PUT:
-            values.append(PyBytes_FromStringAndSize(found.value, found.value_size))
+        status = view_get(view, lookups[i].partition, lookups[i].key.data, lookups[i].key.size, lookups[i].hash_value,
+                          snapshot, False, &version)
+        if status == 1 and version.kind == KIND_PUT:
+            values.append(PyBytes_FromStringAndSize(version.value, version.value_size))
         elif status == 0:
             values.append(None)
         elif status == 1 or status == BUSY:
-            values.append(read_slowly(engine, wanted[i].partition, &wanted[i].key, wanted[i].hash_value, snapshot))
+            values.append(read_slowly(engine, lookups[i].partition, &lookups[i].key, lookups[i].hash_value, snapshot))
         else:
             raise_status(status)
 
 
 cdef list read_keys(Engine engine, uint8_t prefix, list keys, uint64_t snapshot):
     """Point reads as of one moment, a group at a time."""
-    cdef Wanted wanted[PREFETCH_KEYS]
+    cdef Lookup lookups[PREFETCH_KEYS]
     cdef list values = []
     cdef uint64_t pinned = snapshot
     cdef Py_ssize_t position = 0, total = len(keys)
@@ -321,28 +324,29 @@ cdef list read_keys(Engine engine, uint8_t prefix, list keys, uint64_t snapshot)
         while position < total:
             count = 0
             while count < PREFETCH_KEYS and position < total:
-                key_build(&wanted[count].key, prefix, keys[position])
+                key_build(&lookups[count].key, prefix, keys[position])
                 count += 1
                 position += 1
             for i in range(count):
-                wanted[i].hash_value = key_hash(wanted[i].key.data, wanted[i].key.size)
-                wanted[i].partition = 0
+                lookups[i].hash_value = key_hash(lookups[i].key.data, lookups[i].key.size)
+                lookups[i].partition = 0
                 if engine.partition_count > 1:
-                    wanted[i].partition = engine.partition_of(slot_for(engine, wanted[i].key.data, wanted[i].key.size))
+                    lookups[i].partition = engine.partition_of(
+                        slot_for(engine, lookups[i].key.data, lookups[i].key.size))
             token = guard_enter(engine.guard)
             try:
                 status = engine.check_usable()
                 if status < 0:
                     raise_status(status)
-                read_group(engine, <View *> load_ptr(<void **> &engine.view), wanted, count, pinned, values)
+                read_group(engine, <View *> load_ptr(<void **> &engine.view), lookups, count, pinned, values)
             finally:
                 guard_exit(engine.guard, token)
             for i in range(count):
-                key_free(&wanted[i].key)
+                key_free(&lookups[i].key)
             count = 0
     finally:
         for i in range(count):
-            key_free(&wanted[i].key)
+            key_free(&lookups[i].key)
         if not snapshot:
             engine.close_snapshot(pinned)
     return values
@@ -354,24 +358,25 @@ cdef class KeySpace(Reader):
     def put(self, key, value):
         """Sets `key` to `value` (bytes or buffers)."""
         cdef char stack[STACK_PAYLOAD_BYTES]
-        cdef Key built
-        cdef Input given
+        cdef Key internal_key
+        cdef Input value_bytes
         cdef size_t size
         if value is None:
             raise TypeError("a value must be bytes or a buffer, not NoneType (delete() removes a key)")
-        key_build(&built, self.prefix, key)
+        key_build(&internal_key, self.prefix, key)
         try:
-            input_open(&given, value, "a value")
-            if given.size > self.engine.value_threshold or built.size + given.size > STACK_PAYLOAD_BYTES - 32:
-                input_close(&given)
+            input_open(&value_bytes, value, "a value")
+            if (value_bytes.size > self.engine.value_threshold
+                    or internal_key.size + value_bytes.size > STACK_PAYLOAD_BYTES - 32):
+                input_close(&value_bytes)
                 write_one(self.engine, self.prefix, key, value)
                 return
-            size = operation_put(stack, KIND_PUT, slot_for(self.engine, built.data, built.size)
+            size = operation_put(stack, KIND_PUT, slot_for(self.engine, internal_key.data, internal_key.size)
                                  if self.engine.partition_count > 1 else 0,
-                                 built.data, built.size, given.data, given.size) - stack
-            input_close(&given)
+                                 internal_key.data, internal_key.size, value_bytes.data, value_bytes.size) - stack
+            input_close(&value_bytes)
         finally:
-            key_free(&built)
+            key_free(&internal_key)
         commit_payload(self.engine, stack, size)
 
     def delete(self, key):
@@ -382,15 +387,15 @@ cdef class KeySpace(Reader):
         """Applies all (key, value) pairs at once; a value of None deletes. A mapping may be given as well."""
         cdef Payload payload
         cdef uint32_t turn = self.engine.begin_values()
-        cdef uint64_t most = self.engine.memtable_bytes * 5 // 2, entries = 0
+        cdef uint64_t max_bytes = self.engine.memtable_bytes * 5 // 2, entries = 0
         cdef object rest = iter(pairs.items() if hasattr(pairs, "items") else pairs)
         memset(&payload, 0, sizeof(Payload))
         try:
             for key, value in rest:
                 payload_add(self.engine, &payload, self.prefix, key, value)
                 entries += ENTRY_BYTES
-                if payload.size + entries > most and self.engine.quorum == NULL:
-                    from phantomdb.core._ext.rows.writes import write_all        # it stands above this module
+                if payload.size + entries > max_bytes and self.engine.quorum == NULL:
+                    from phantomdb.core._ext.rows.writes import write_all        # a higher layer
                     return write_all(self.engine, self.prefix, payload.data[:payload.size], rest)
             if payload.size:
                 commit_payload(self.engine, payload.data, payload.size)
@@ -445,7 +450,7 @@ cdef int write_one(Engine engine, uint8_t prefix, object key, object value) exce
     return 0
 
 
-@cython.no_gc_clear                  # its end needs the engine, also inside a dying cycle
+@cython.no_gc_clear                  # __dealloc__ needs the engine, even in a garbage cycle
 cdef class Snapshot(Reader):
     """The keyspace as it was at one moment; stays the same until closed. Use it in a `with` statement."""
 

@@ -12,8 +12,8 @@ Durability is a second, separate step in which threads share the work (group com
     commit C        append | wait_durable: waits ................ | waits ................ | done
     durable_lsn  ------------------------------------------------> A ---------------------> B, C
 
-Segments live through these states; arrows on the left cost the appending thread nothing but a
-header of 64 bytes:
+Segments pass through these states. Switching to a prepared segment costs the appending thread only a header of 64
+bytes:
 
     log_prepare (background)   spare file renamed, or new file; allocated, mapped, named on disk
         | full: the next takes over
@@ -23,7 +23,7 @@ Order on disk, which recovery (log_recovery.pyx) relies on:
 - the name of a segment is on disk before a record is written to it, so a gap in the numbers is damage;
 - segments dropped at recovery are gone from the disk before their numbers are used again;
 - the segment before `number` stays until the header of `number` is on disk.
-- a cut (log_cut.pyx) is the header of a new segment: what older ones hold beyond its start does not count.
+- a cut (log_cut.pyx) is the header of a new segment: bytes of older segments beyond its start are ignored.
 
 Locks, outermost first: the caller's commit lock (appending), the pool's (creating and removing files,
 log_segments.pyx), `mutex` (positions and the list of segments; never held during a file operation).
@@ -81,7 +81,7 @@ cdef int log_begin_prepared(Log *log) noexcept nogil:
     return 0
 
 
-# The current segment has no room for `record_bytes`.
+# Starts the next segment, because the current one has no room for `record_bytes`.
 cdef int _switch_segment(Log *log, uint64_t record_bytes) noexcept nogil:
     cdef uint64_t size = segment_grain(LOG_HEADER_BYTES + record_bytes)
     cdef int status
@@ -112,9 +112,9 @@ cdef int _fail_stopped(Log *log) noexcept nogil:
     return FAILED
 
 
-# How much to write for the next record. The first sync of a reserved block also has to note that the block is in use,
-# which takes the file system several writes more. So the first record of each FILL_BYTES brings zeros for the rest of
-# them, and the syncs after it write data alone. (A bridged file has no blocks.)
+# How many bytes to write for the next record. The first sync of a reserved block must also mark the block as used,
+# which costs the file system several extra writes. So the first record in each FILL_BYTES pads the rest with zeros, and
+# later syncs write only data. (A bridged file has no blocks.)
 cdef size_t _filled_bytes(const Log *log, size_t record_bytes) noexcept nogil:
     cdef uint64_t end = log.offset + record_bytes
     cdef uint64_t filled = (log.offset + FILL_BYTES - 1) // FILL_BYTES * FILL_BYTES
@@ -203,17 +203,17 @@ cdef int log_end_syncing(Log *log, int status) noexcept nogil:
     return _fail_stopped(log) if status < 0 else 0
 
 
-# Syncs all that has been appended. The calling thread has `syncing`, so the segments walked here stay. What
-# was not asked for counts as durable in durability "commit" only, where values are synced before their record
-# is appended: otherwise those of the newest records may not be on disk.
-cdef int _sync_to_end(Log *log, uint64_t asked) noexcept nogil:
+# Syncs everything appended. The calling thread has set `syncing`, so the segments walked here cannot be released.
+# Records beyond `requested_lsn` count as durable only in durability "commit", where values are synced before their
+# record is appended; otherwise the values of the newest records may not be on disk.
+cdef int _sync_to_end(Log *log, uint64_t requested_lsn) noexcept nogil:
     cdef Segment *first
     cdef Segment *segment
     cdef Segment *last
     cdef uint64_t target
     cdef int status = 0
     mutex_lock(&log.mutex)
-    target = log.end_lsn if log.syncs_commits else asked
+    target = log.end_lsn if log.syncs_commits else requested_lsn
     last = log.current
     first = log.oldest
     while first != last and first.file == NULL:
@@ -224,7 +224,7 @@ cdef int _sync_to_end(Log *log, uint64_t asked) noexcept nogil:
         if segment.synced_lsn < segment.end_lsn or not segment.header_synced:
             status = file_sync(segment.file)
         segment = segment.next
-    if status == 0 and (last.synced_lsn < target or not last.header_synced):     # a cut may be all that is new
+    if status == 0 and (last.synced_lsn < target or not last.header_synced):     # a cut may be the only change
         status = file_sync(last.file)
     if status < 0:
         return status
@@ -248,11 +248,11 @@ cdef int _sync_to_end(Log *log, uint64_t asked) noexcept nogil:
 
 cdef int log_wait_durable(Log *log, uint64_t lsn) noexcept nogil:
     cdef int status = 0
-    if load_u64(&log.durable_lsn) >= lsn:        # whatever failed later: others may see this commit already
+    if load_u64(&log.durable_lsn) >= lsn:        # despite any later failure: others may already see this commit
         return 0
-    mutex_lock(&log.mutex)           # `failed` may be asked only together with durable_lsn, which may have moved
+    mutex_lock(&log.mutex)           # `failed` must be read together with durable_lsn, which may have advanced
     while status == 0 and log.durable_lsn < lsn:
-        if lsn > log.end_lsn:        # not yet, or no longer: it may be cut off while this thread waits
+        if lsn > log.end_lsn:        # not appended yet, or cut off while this thread waited
             status = fail(INVALID, "there is nothing in the log at that position", log.pool.directory, lsn)
         elif log.failed:
             status = _fail_stopped(log)
@@ -300,7 +300,7 @@ cdef uint64_t log_bytes(Log *log) noexcept nogil:
     return count
 
 
-# ---- giving back segments ------------------------------------------------------------------------
+# ---- releasing segments --------------------------------------------------------------------------
 
 cdef int log_pin(Log *log, uint64_t segment) noexcept nogil:
     cdef uint64_t *grown
@@ -333,7 +333,7 @@ cdef void log_unpin(Log *log, uint64_t segment) noexcept nogil:
     mutex_unlock(&log.mutex)
 
 
-# Recovery can begin at segment `number` without the one before it once this returned 0.
+# Syncs the header of segment `number`, so that recovery can begin there without the previous segment.
 cdef int _sync_header(Log *log, uint64_t number) noexcept nogil:
     cdef Segment *segment
     cdef int status
@@ -357,13 +357,13 @@ cdef int _sync_header(Log *log, uint64_t number) noexcept nogil:
     return log_end_syncing(log, status)
 
 
-# Takes the oldest segment from the list if it may go; NULL when it may not.
+# Takes the oldest segment off the list if it may be released; otherwise returns NULL.
 cdef Segment *_take_released(Log *log, uint64_t limit) noexcept nogil:
     cdef Segment *segment
     mutex_lock(&log.mutex)
     segment = log.oldest
     if segment.number >= limit or (log.syncing and segment.file != NULL):
-        segment = NULL               # a segment that is being synced goes the next time
+        segment = NULL               # a segment that is being synced is released next time
     else:
         log.oldest = segment.next
     mutex_unlock(&log.mutex)
@@ -421,8 +421,8 @@ cdef void _free(Log *log) noexcept nogil:
     count_death(LOG)
 
 
-# Puts a replayed segment in the list, to be synced with the first records of this session: what was
-# read may be in the page cache only.
+# Adds a replayed segment to the list, to be synced with the first new records: its contents may be only in the page
+# cache.
 cdef int _adopt(Log *log, const RecoveredSegment *recovered) noexcept nogil:
     cdef char path[LOG_PATH_BYTES]
     cdef Segment *segment = <Segment *> calloc(1, sizeof(Segment))
@@ -447,7 +447,7 @@ cdef int _adopt(Log *log, const RecoveredSegment *recovered) noexcept nogil:
     return fs_open(log.pool.fs, path, OPEN_WRITE, &segment.file) if status == 0 else status
 
 
-# `numbers`: what is in the folder. Segments in [first, number) were replayed, the next is to be `number`.
+# `numbers`: the segments in the folder. Those in [first, number) were replayed, and `number` is to be the next.
 cdef int _start(Log *log, uint64_t first, uint64_t number, const uint64_t *numbers, size_t count) noexcept nogil:
     cdef size_t i = count
     cdef int status = 0
@@ -463,12 +463,12 @@ cdef int _start(Log *log, uint64_t first, uint64_t number, const uint64_t *numbe
         status = _sync_header(log, log.oldest.number)
     while status == 0 and i > 0:     # older ones: the newest become spares
         i -= 1
-        status = segments_recycle(&log.pool, numbers[i], log.pool.segment_bytes)     # whatever size it has
+        status = segments_recycle(&log.pool, numbers[i], log.pool.segment_bytes)     # of any size
     if status == 0:
         status = segments_prepare(&log.pool, number, log.pool.segment_bytes, not log.syncs_commits)
     if status == 0:
         status = log_begin_prepared(log)
-    if status == 0 and log.oldest.number == number:  # no segment before it tells where it starts
+    if status == 0 and log.oldest.number == number:  # no earlier segment tells where it starts
         status = _sync_header(log, number)
     return status
 
@@ -482,8 +482,8 @@ cdef int _open(Log *log, uint64_t first_segment, log_apply apply, void *context,
         return status
     while recovery.count > 0 and (recovery.segments[recovery.count - 1].start_lsn
                                   == recovery.segments[recovery.count - 1].end_lsn):
-        status = 0                   # without records: begun anew, so that reopening leaves no trail of files
-        if recovery.count > 1:       # unless it is a cut: else what was cut off might come back
+        status = 0                   # an empty segment is reused, so that reopening leaves no trail of files
+        if recovery.count > 1:       # unless it is a cut: the records cut off could reappear
             status = log_has_tail(log, recovery.segments[recovery.count - 2].number, recovery.end_lsn)
         if status < 0:
             return status
@@ -537,7 +537,7 @@ cdef int log_close(Log *log, bint remove_all) noexcept nogil:
     if not remove_all and not log.failed:
         status = log_wait_durable(log, log.end_lsn)
     if status == 0 and (log.pool.prepared != NULL or remove_all):
-        # Also what a failed attempt left there: alone, it would look like the end of a log with a gap.
+        # Also removes the leftover of a failed attempt, which would look like the end of a log with a gap.
         status = segments_unlink(&log.pool, number + 1)
         if status == NOT_FOUND:
             status = 0

@@ -1,1 +1,1 @@
-"""The write-ahead log. No Python names: the engine calls it from C; log_probe has the face for tests and tools."""
+"""Cuts off the end of the write-ahead log. No Python names: the engine calls it from C."""

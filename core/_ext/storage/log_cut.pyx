@@ -1,15 +1,16 @@
-"""Taking back the end of the log: what a leader wrote that did not stay one.
+"""Cuts off the end of the log: the uncommitted entries of a leader that has lost its leadership.
 
     segment 7                        segment 8 (new)
     | rec | rec | rec | 0000000000|  | rec | ...
                       ^ cut          start_lsn = cut
 
-The cut is the header of a new segment: recovery reads segment 7 up to the start of segment 8. That is one write, so a
-crash leaves the log as it was or as it is to be. Once the header is on disk the old end is erased: where two pieces of
-the log have the same positions, none would prove that the other is damaged.
+The cut is the header of a new segment: recovery reads segment 7 only up to the start of segment 8. That is one write,
+so a crash leaves either the old log or the new one. Once the header is on disk, the old end is erased: if two parts of
+the log had the same positions, neither could prove that the other is damaged.
 
-A cut in an older segment removes the newer ones first, from the last to the first, so that a crash in between leaves
-no gap. If one of those was itself a cut, a crash may have left the old end in its predecessor. That must go before it.
+A cut in an older segment first removes the newer ones, from the last to the first, so that a crash in between leaves no
+gap. If one of them was itself a cut, a crash may have left the old end in its predecessor; that end must be erased
+before the segment is removed.
 """
 from libc.stdint cimport uint64_t
 from libc.stdlib cimport calloc, free
@@ -40,7 +41,7 @@ cdef int log_has_tail(Log *log, uint64_t number, uint64_t lsn) noexcept nogil:
     return status
 
 
-# Zeros from position `lsn` to `end_lsn` in the segment, on disk when it returns.
+# Overwrites the segment with zeros from position `lsn` to `end_lsn`, and syncs it.
 cdef int _erase_tail(Log *log, const Segment *segment, uint64_t lsn, uint64_t end_lsn) noexcept nogil:
     cdef char path[LOG_PATH_BYTES]
     cdef uint64_t offset = LOG_HEADER_BYTES + (lsn - segment.start_lsn)
@@ -67,12 +68,12 @@ cdef int _drop_current(Log *log, Segment *previous) noexcept nogil:
     cdef Segment *dropped = log.current
     cdef int status = log_has_tail(log, previous.number, dropped.start_lsn)
     if status == 1:
-        status = file_sync(dropped.file) if dropped.file != NULL else 0      # its header must count until the end
+        status = file_sync(dropped.file) if dropped.file != NULL else 0      # its header must be durable first
         if status == 0:
             status = _erase_tail(log, previous, dropped.start_lsn, <uint64_t> HIGHEST_LSN)
     if status == 0:
         status = segments_unlink(&log.pool, dropped.number)
-    if status == 0:                  # gone from the disk, before its tail can be looked at and its number comes again
+    if status == 0:                  # the removal must be durable before its number is reused
         status = fs_sync_dir(log.pool.fs, log.pool.directory)
     if status < 0:
         return status
@@ -80,7 +81,7 @@ cdef int _drop_current(Log *log, Segment *previous) noexcept nogil:
     previous.next = NULL
     log.current = previous
     mutex_unlock(&log.mutex)
-    segment_free(dropped)            # no spare: its stale records would pass when its number comes again
+    segment_free(dropped)            # not a spare: its stale records would be valid when its number is reused
     return 0
 
 
@@ -99,33 +100,33 @@ cdef int _sync(Log *log) noexcept nogil:
         segment.header_synced = True
         segment.synced_lsn = log.end_lsn if segment == log.current else segment.end_lsn
         segment = segment.next
-    if log.syncs_commits:            # else values that the records point to may not be on disk
+    if log.syncs_commits:            # otherwise the records' values may not be on disk
         store_u64(&log.durable_lsn, log.end_lsn)
     return 0
 
 
-# With the pool's lock and `syncing`.
-cdef int _cut(Log *log, Segment *kept, uint64_t lsn) noexcept nogil:
+# The caller holds the pool's lock and has set `syncing`.
+cdef int _cut(Log *log, Segment *segment, uint64_t lsn) noexcept nogil:
     cdef Segment *previous
-    cdef uint64_t old_end = log.end_lsn if kept == log.current else kept.end_lsn
+    cdef uint64_t old_end = log.end_lsn if segment == log.current else segment.end_lsn
     cdef int status = 0
-    if kept != log.current:
+    if segment != log.current:
         segment_free(log.pool.prepared)
         log.pool.prepared = NULL
-        status = segments_unlink(&log.pool, log.current.number + 1)      # or what a failed attempt left there
+        status = segments_unlink(&log.pool, log.current.number + 1)      # or the leftover of a failed attempt
         if status == NOT_FOUND:
             status = 0
-        while status == 0 and log.current != kept:
-            previous = kept
+        while status == 0 and log.current != segment:
+            previous = segment
             while previous.next != log.current:
                 previous = previous.next
             status = _drop_current(log, previous)
         if status == 0:
-            status = segments_prepare(&log.pool, kept.number + 1, log.pool.segment_bytes, not log.syncs_commits)
+            status = segments_prepare(&log.pool, segment.number + 1, log.pool.segment_bytes, not log.syncs_commits)
     if status < 0:
         return status
     mutex_lock(&log.mutex)
-    kept.synced_lsn = min(kept.synced_lsn, lsn)
+    segment.synced_lsn = min(segment.synced_lsn, lsn)
     store_u64(&log.durable_lsn, min(log.durable_lsn, lsn))
     store_u64(&log.end_lsn, lsn)
     mutex_unlock(&log.mutex)
@@ -133,25 +134,25 @@ cdef int _cut(Log *log, Segment *kept, uint64_t lsn) noexcept nogil:
     store_u32(&log.cuts, log.cuts + 1)
     if status == 0:
         status = _sync(log)
-    return _erase_tail(log, kept, lsn, old_end) if status == 0 else status
+    return _erase_tail(log, segment, lsn, old_end) if status == 0 else status
 
 
 cdef int log_cut(Log *log, uint64_t lsn) noexcept nogil:
-    cdef Segment *kept
+    cdef Segment *segment
     cdef int status = 0
     if lsn == log.end_lsn:
         return 0
-    segments_lock(&log.pool)         # from here on the list of segments stays
-    kept = log.oldest
-    if lsn < kept.start_lsn or lsn > log.end_lsn:
-        status = fail(INVALID, "the log does not reach to that position", log.pool.directory, lsn)
-    while kept.next != NULL and kept.next.start_lsn <= lsn:      # one that begins there may itself be a cut
-        kept = kept.next
-    if status == 0 and kept == log.current:              # nothing has happened if this fails
-        status = segments_prepare(&log.pool, kept.number + 1, log.pool.segment_bytes, not log.syncs_commits)
+    segments_lock(&log.pool)         # keeps the list of segments from changing
+    segment = log.oldest
+    if lsn < segment.start_lsn or lsn > log.end_lsn:
+        status = fail(INVALID, "the log does not reach that position", log.pool.directory, lsn)
+    while segment.next != NULL and segment.next.start_lsn <= lsn:  # a segment that begins there may itself be a cut
+        segment = segment.next
+    if status == 0 and segment == log.current:           # nothing has happened if this fails
+        status = segments_prepare(&log.pool, segment.number + 1, log.pool.segment_bytes, not log.syncs_commits)
     if status == 0:
         status = log_begin_syncing(log)
         if status == 0:
-            status = log_end_syncing(log, _cut(log, kept, lsn))
+            status = log_end_syncing(log, _cut(log, segment, lsn))
     segments_unlock(&log.pool)
     return status

@@ -9,8 +9,9 @@ from phantomdb.core._ext.storage.files import FileSystem
 class LogProbe:
     """A log of its own, without an engine: for tests and for tools that measure.
 
-    `recovered` lists what was replayed as (segment, commit_ts, payload), `positions` where each began. Records with a
-    commit_ts in `missing` are treated as if their values in the value log were gone. Thread-safe but for close().
+    `recovered` lists the replayed records as (segment, commit_ts, payload), and `positions` where each began. Records
+    with a commit_ts in `missing` are treated as if their values were gone from the value log. All methods except
+    close() are thread-safe.
     """
     recovered: list[tuple[int, int, bytes]]
     positions: list[int]
@@ -19,25 +20,25 @@ class LogProbe:
     def append(self, payload: bytes, commit_ts: int) -> int:
         """Appends a record; returns the position after it."""
     def cut(self, lsn: int) -> None:
-        """Takes back the records from position `lsn` on."""
+        """Cuts off the records from position `lsn` on."""
     def wait_durable(self, lsn: int) -> None:
-        """Returns when all before `lsn` is on disk."""
+        """Returns when everything before `lsn` is on disk."""
     def prepare(self) -> None:
         """Makes the next segment ready."""
     def release(self, number: int) -> None:
-        """Gives back the segments below `number`."""
+        """Releases the segments below `number`."""
     def pin(self, segment: int) -> None:
-        """Keeps `segment` and newer ones, whatever is released; FeedLost when it is gone."""
+        """Keeps `segment` and newer ones from being released; FeedLost if it is already gone."""
     def unpin(self, segment: int) -> None:
         """Ends one pin of `segment`."""
     def close(self, remove_all: bool = False) -> None:
-        """Syncs and closes, or removes every segment; again is allowed."""
+        """Syncs and closes, or removes every segment. Closing twice is fine."""
     @property
     def end_lsn(self) -> int:
         """Position after the last record."""
     @property
     def durable_lsn(self) -> int:
-        """Position up to which all is on disk."""
+        """Position up to which the log is on disk."""
     @property
     def current_segment(self) -> int:
         """Number of the segment being written."""

@@ -32,8 +32,9 @@ cdef int _collect(void *context, uint64_t segment, uint64_t lsn, uint64_t commit
 cdef class LogProbe:
     """A log of its own, without an engine: for tests and for tools that measure.
 
-    `recovered` lists what was replayed as (segment, commit_ts, payload), `positions` where each began. Records with a
-    commit_ts in `missing` are treated as if their values in the value log were gone. Thread-safe but for close().
+    `recovered` lists the replayed records as (segment, commit_ts, payload), and `positions` where each began. Records
+    with a commit_ts in `missing` are treated as if their values were gone from the value log. All methods except
+    close() are thread-safe.
     """
     cdef Log *log
     cdef mutex_t commit_lock
@@ -91,7 +92,7 @@ cdef class LogProbe:
         return end_lsn
 
     def cut(self, uint64_t lsn):
-        """Takes back the records from position `lsn` on."""
+        """Cuts off the records from position `lsn` on."""
         cdef Log *log = self._log()
         cdef int status
         with nogil:
@@ -102,7 +103,7 @@ cdef class LogProbe:
             raise_status(status)
 
     def wait_durable(self, uint64_t lsn):
-        """Returns when all before `lsn` is on disk."""
+        """Returns when everything before `lsn` is on disk."""
         cdef Log *log = self._log()
         cdef int status
         with nogil:
@@ -120,7 +121,7 @@ cdef class LogProbe:
             raise_status(status)
 
     def release(self, uint64_t number):
-        """Gives back the segments below `number`."""
+        """Releases the segments below `number`."""
         cdef Log *log = self._log()
         cdef int status
         with nogil:
@@ -129,7 +130,7 @@ cdef class LogProbe:
             raise_status(status)
 
     def pin(self, uint64_t segment):
-        """Keeps `segment` and newer ones, whatever is released; FeedLost when it is gone."""
+        """Keeps `segment` and newer ones from being released; FeedLost if it is already gone."""
         cdef int status = log_pin(self._log(), segment)
         if status < 0:
             raise_status(status)
@@ -139,7 +140,7 @@ cdef class LogProbe:
         log_unpin(self._log(), segment)
 
     def close(self, bint remove_all=False):
-        """Syncs and closes, or removes every segment; again is allowed."""
+        """Syncs and closes, or removes every segment. Closing twice is fine."""
         cdef Log *log = self.log
         cdef int status = 0
         self.log = NULL
@@ -156,7 +157,7 @@ cdef class LogProbe:
 
     @property
     def durable_lsn(self):
-        """Position up to which all is on disk."""
+        """Position up to which the log is on disk."""
         return log_durable_lsn(self._log())
 
     @property

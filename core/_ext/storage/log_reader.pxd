@@ -40,7 +40,7 @@ cdef struct SegmentReader:           # all zero before the first open
     bint header_valid
     uint32_t seed                    # of the records' CRCs
     uint64_t file_bytes
-    uint64_t limit                   # nothing at or beyond this offset is looked at; file_bytes after an open
+    uint64_t limit                   # reads stop at this offset; initially file_bytes
     char *window                     # the file's bytes [window_offset, window_offset + window_size)
     size_t window_capacity
     uint64_t window_offset
@@ -48,8 +48,8 @@ cdef struct SegmentReader:           # all zero before the first open
 
 # Walks records across segments; for the change feed. One thread at a time.
 cdef struct LogCursor:
-    LogRecord record                 # where it stands, after a move returned 1
-    SegmentReader reader             # reader.header.number: the segment it stands in
+    LogRecord record                 # the current record, after a move returned 1
+    SegmentReader reader             # reader.header.number is the current segment
     FileSystemHandle *fs
     char *directory
     uint64_t next_lsn
@@ -58,7 +58,7 @@ cdef struct LogCursor:
 cdef inline uint64_t log_record_bytes(uint64_t payload_size) noexcept nogil:
     return (LOG_RECORD_HEADER_BYTES + payload_size + 7) & ~<uint64_t> 7
 
-# What the CRCs of a segment's records begin with.
+# The seed of the CRCs of a segment's records.
 cdef inline uint32_t log_seed(uint64_t number) noexcept nogil:
     return crc32c(0, &number, 8)
 
@@ -67,7 +67,7 @@ cdef int log_damaged(const char *directory, uint64_t number, uint64_t offset, co
 # The 64 bytes of a header.
 cdef void log_header_put(char *out, const SegmentHeader *header) noexcept nogil
 
-# Opens a segment, keeping the window of the one before. A damaged header is no failure: see header_valid.
+# Opens a segment, reusing the previous one's window. A damaged header is not a failure: see header_valid.
 cdef int log_reader_open(SegmentReader *reader, FileSystemHandle *fs, const char *directory,
                          uint64_t number) noexcept nogil
 cdef void log_reader_close(SegmentReader *reader) noexcept nogil
@@ -77,13 +77,13 @@ cdef int log_reader_record(SegmentReader *reader, uint64_t offset, LogRecord *ou
 cdef int log_reader_search(SegmentReader *reader, uint64_t offset, uint64_t above, uint64_t highest,
                            LogRecord *out) noexcept nogil
 
-# Stands before the first record of `segment`. The caller pins the segment (log_pin) as long as the cursor lives.
+# Opens a cursor before the first record of `segment`. The caller pins the segment (log_pin) while the cursor lives.
 cdef int log_cursor_open(FileSystemHandle *fs, const char *directory, uint64_t segment,
                          LogCursor **out) noexcept nogil
 # 1: cursor.record is the next one; 0: the next one is not below `end_lsn`; < 0: status. `end_lsn` must not
 # be beyond what has been appended; a later call may give a larger one.
 cdef int log_cursor_next(LogCursor *cursor, uint64_t end_lsn) noexcept nogil
-# Forgets what was read ahead: the log was cut (Log.cuts has changed), at or behind the cursor's place.
+# Discards the read-ahead, after the log was cut (Log.cuts has changed) at or after the cursor's position.
 cdef int log_cursor_refresh(LogCursor *cursor) noexcept nogil
 cdef void log_cursor_close(LogCursor *cursor) noexcept nogil     # NULL is allowed
 

@@ -41,6 +41,6 @@ class LogFeed:
     """Records in commit order across segments, from the first of `segment` on; a LogCursor for Python."""
     def __init__(self, file_system: FileSystem, directory: str | os.PathLike[str], segment: int) -> None: ...
     def refresh(self) -> None:
-        """To be called when the log was cut, which must not have been below what was read."""
+        """Call this after the log was cut; the cut must not precede the records already read."""
     def read(self, end_lsn: int) -> list[tuple[int, int, int, int, bytes]]:
         """All further records before `end_lsn`, as a list of (segment, offset, lsn, commit_ts, payload)."""

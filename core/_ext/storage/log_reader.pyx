@@ -2,11 +2,11 @@
 
 A reader sees the file through a window of 1 MiB that it moves forward, so that scanning takes few
 system calls and the checksum runs over bytes that are still in the processor's cache. The window is
-made larger for a record that does not fit. Nothing of a record is believed before its CRC is right,
-and its length is compared with the file's before anything is allocated for it.
+enlarged for a record that does not fit. No field of a record is trusted before its CRC matches, and its length is
+compared with the file's before anything is allocated for it.
 
-What becomes of damaged records is decided elsewhere: log_recovery.pyx for a log that is opened, the
-cursor below for a feed (where everything up to the end it is given has to be whole).
+The callers decide how to treat damaged records: log_recovery.pyx when a log is opened, and the cursor below for a feed,
+where everything up to the requested end must be intact.
 """
 import os
 
@@ -59,7 +59,7 @@ cdef int _header_get(SegmentReader *reader, const char *p, uint64_t number) noex
     if get_u32(p + 8) > LOG_FORMAT_VERSION:
         return fail(NEWER_FORMAT, "the log was written by a newer version", reader.file.path, <uint64_t> NO_OFFSET)
     if number != 0 and get_u64(p + 16) != number:
-        return 0                     # a recycled file that was not begun anew
+        return 0                     # a recycled file that still has its old header
     reader.header.number = get_u64(p + 16)
     reader.header.start_lsn = get_u64(p + 24)
     reader.header.durable_lsn = get_u64(p + 32)
@@ -113,7 +113,7 @@ cdef void log_reader_close(SegmentReader *reader) noexcept nogil:
 
 # 1: *out points at [offset, offset + size) of the file; 0: that is beyond the limit; < 0: status.
 cdef int _reader_view(SegmentReader *reader, uint64_t offset, size_t size, const char **out) noexcept nogil:
-    cdef size_t wanted
+    cdef size_t read_size
     cdef int64_t result
     if offset < reader.window_offset or offset + size > reader.window_offset + reader.window_size:
         if offset > reader.limit or size > reader.limit - offset:
@@ -126,11 +126,11 @@ cdef int _reader_view(SegmentReader *reader, uint64_t offset, size_t size, const
             if reader.window == NULL:
                 reader.window_capacity = 0
                 return fail(NO_MEMORY, NULL, reader.file.path, offset)
-        wanted = reader.window_capacity
-        if reader.limit - offset < wanted:
-            wanted = <size_t> (reader.limit - offset)
+        read_size = reader.window_capacity
+        if reader.limit - offset < read_size:
+            read_size = <size_t> (reader.limit - offset)
         reader.window_size = 0
-        result = file_pread(reader.file, reader.window, wanted, offset)
+        result = file_pread(reader.file, reader.window, read_size, offset)
         if result < 0:
             return <int> result
         reader.window_offset = offset
@@ -379,7 +379,7 @@ cdef class LogFeed:
         log_cursor_close(self.cursor)
 
     def refresh(self):
-        """To be called when the log was cut, which must not have been below what was read."""
+        """Call this after the log was cut; the cut must not precede the records already read."""
         cdef int status
         with nogil:
             status = log_cursor_refresh(self.cursor)

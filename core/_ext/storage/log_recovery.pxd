@@ -12,15 +12,15 @@ cdef struct RecoveredSegment:
     uint64_t size                    # bytes of the file
 
 cdef struct Recovery:
-    RecoveredSegment *segments       # those that count, in order; owned, see log_recovery_free
+    RecoveredSegment *segments       # the valid ones, in order; owned, see log_recovery_free
     size_t count
     uint64_t end_lsn                 # new records go here
     uint64_t durable_lsn             # what the records themselves say was synced; <= end_lsn
 
 # Numbers of all segment files in `directory`, ascending; `*numbers` is the caller's to free.
 cdef int log_list(FileSystemHandle *fs, const char *directory, uint64_t **numbers, size_t *count) noexcept nogil
-# Replays numbers[i] >= first_segment through `apply`; log_recovery.pyx tells the rule on damage. Nothing
-# is changed on disk. `out` is to be freed after failure as well.
+# Replays numbers[i] >= first_segment through `apply`; log_recovery.pyx explains how damage is treated. Nothing is
+# changed on disk. `out` must be freed even after a failure.
 cdef int log_recover(FileSystemHandle *fs, const char *directory, uint64_t first_segment, const uint64_t *numbers,
                      size_t count, log_apply apply, void *context, Recovery *out) noexcept nogil
 cdef void log_recovery_free(Recovery *recovery) noexcept nogil

@@ -1,29 +1,27 @@
 """Opening the log after a crash, and telling a torn tail from corruption.
 
-After a crash the end of the log may be damaged in any way: what was not synced reached the disk in
-any order, or not at all. That is no error, nobody was told that those records are safe, and it
-must be cut off silently. Damage in a part that was synced is an error and must never be cut off
-silently, because acknowledged commits would vanish. Both look the same: a checksum that fails at
-some position P. Therefore every record carries `durable_lsn`, the position up to which the log was
-synced when the record was written:
+After a crash, the end of the log may be damaged in any way, since unsynced data reaches the disk in any order or not at
+all. That is not an error: those records were never acknowledged as durable, and they are cut off silently. Damage in a
+synced part is an error and must never be cut off silently, because acknowledged commits would vanish. Both look the
+same: a checksum fails at some position P. Therefore every record carries `durable_lsn`, the position up to which the
+log was synced when the record was written:
 
     segment 7                                        segment 8
     | rec | rec | ##### | rec durable=P- | ...       | rec durable=Q | ...
                 ^ P                                          Q > P: P had been synced: corruption
                                                              no such record anywhere: a torn tail
 
-So recovery that meets damage at P searches everything behind P for a valid record, or the valid
+So recovery that meets damage at P searches everything after P for a valid record, or the valid
 header of a later segment, with durable_lsn > P. The search goes in steps of 8 bytes, as records are
 aligned to that; almost every step ends at one comparison, because durable_lsn must lie between P
 and the record's own position. Stale records of a recycled file fail by their CRC's seed.
 
-A cut is remembered by the start_lsn of the next segment: what segment 7 holds beyond the start of
-segment 8 does not count, valid or not.
+The start_lsn of the next segment records a cut: bytes of segment 7 beyond the start of segment 8 are ignored, valid or
+not.
 
-The first segment to replay has no predecessor that tells where it starts. While its header is not
-known to be on disk the log keeps the segments before it (log_release sees to that), which are then
-read for the end of the last whole one. Without such a file the header had been synced, so that a
-damaged one in front of valid records is corruption.
+The first segment to replay has no predecessor that tells where it starts. Until its header is known to be on disk,
+log_release keeps the earlier segments, and recovery reads them to find the end of the last intact one. If there is no
+such file, the header had been synced, so a damaged header in front of valid records is corruption.
 """
 import os
 
@@ -51,15 +49,15 @@ cdef int _list(FileSystemHandle *fs, const char *directory, uint64_t **numbers, 
     try:
         path = os.fsdecode(<bytes> directory)
         names = os.listdir(path) if fs.target == NULL else (<object> fs.target).list_dir(path)
-        found = sorted(int(name[:12]) for name in names
+        ascending = sorted(int(name[:12]) for name in names
                        if len(name) == 16 and name[12:] == ".log" and name[:12].isdecimal() and name.isascii()
                        and name[0] == "0")                   # core/storage/file_names.py says why
-        numbers[0] = <uint64_t *> malloc((len(found) + 1) * sizeof(uint64_t))
+        numbers[0] = <uint64_t *> malloc((len(ascending) + 1) * sizeof(uint64_t))
         if numbers[0] == NULL:
             return fail(NO_MEMORY, NULL, directory, <uint64_t> NO_OFFSET)
-        for i in range(<size_t> len(found)):
-            numbers[0][i] = found[i]
-        count[0] = <size_t> len(found)
+        for i in range(<size_t> len(ascending)):
+            numbers[0][i] = ascending[i]
+        count[0] = <size_t> len(ascending)
         return 0
     except BaseException as error:
         errno_value = getattr(error, "errno", None)
@@ -97,7 +95,7 @@ cdef int _scan(SegmentReader *reader, uint64_t bound, log_apply apply, void *con
                            record.payload_size)
             if status < 0:
                 return status
-            if status == 1:          # what it refers to is not there: as good as damaged
+            if status == 1:          # its values are missing, which counts as damage
                 scan.search_offset = scan.offset + (record.end_lsn - record.lsn)
                 break
         if record.durable_lsn > scan.durable_lsn:
@@ -107,9 +105,9 @@ cdef int _scan(SegmentReader *reader, uint64_t bound, log_apply apply, void *con
     return 0
 
 
-# Looks for proof that the log was synced beyond `above`: in the segment that `reader` has open from `offset`
-# on, then in the `count` segments after it. `highest`: no record of the first of them is beyond that.
-# 1 + how many segments on the proof is, 0: none, < 0: status.
+# Looks for proof that the log was synced beyond `above`: first from `offset` on in the segment that `reader` has open,
+# then in the `count` following segments. No record of the first segment lies beyond `highest`. Returns 1 + the distance
+# in segments to the proof, 0 if there is none, or a status < 0.
 cdef int _evidence(SegmentReader *reader, FileSystemHandle *fs, const char *directory, uint64_t offset,
                    uint64_t above, uint64_t highest, size_t count) noexcept nogil:
     cdef LogRecord record
@@ -133,8 +131,8 @@ cdef int _evidence(SegmentReader *reader, FileSystemHandle *fs, const char *dire
     return 0
 
 
-# The first segment's header is damaged: torn, so that the log is empty, or an error? `previous`: how many
-# segments in a row before it are there. The last of them with a header tells where the log was synced at least.
+# Decides whether the first segment's damaged header is torn, so that the log is empty, or corrupt. `previous`
+# consecutive segments precede it; the last of them with a header gives a lower bound of the synced position.
 cdef int _recover_headless(SegmentReader *reader, FileSystemHandle *fs, const char *directory, uint64_t first,
                            uint64_t previous, size_t count, Recovery *out) noexcept nogil:
     cdef Scan scan
@@ -185,7 +183,7 @@ cdef int _recover(SegmentReader *reader, SegmentReader *next_reader, FileSystemH
                 return status
             if next_reader.header_valid:
                 bound = next_reader.header.start_lsn
-        if i > 0:                    # valid, else the loop had ended
+        if i > 0:                    # its header is valid, or the loop would have ended
             status = log_reader_open(reader, fs, directory, first + i)
             if status < 0:
                 return status

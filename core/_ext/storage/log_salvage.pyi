@@ -11,9 +11,9 @@ def replay_log(file_system: FileSystem, directory: str, first_segment: int,
 
 def salvage_segment(file_system: FileSystem, directory: str,
                     number: int) -> tuple[list[tuple[int, int, bytes]], list[tuple[int, int]]]:
-    """What is whole in segment `number`, wherever it stands: ([(offset, commit_ts, payload), ...], [(offset, bytes) of
-    each piece of damage with something whole behind it, ...])."""
+    """All intact records of segment `number`, even those after damage. Returns ([(offset, commit_ts, payload), ...],
+    [(offset, bytes) of each damaged stretch that intact data follows, ...])."""
 
 def check_records(file_system: FileSystem, directory: str, segment: int, end_lsn: int) -> tuple[int, int]:
-    """Reads all records of a log in use, from the first of `segment` up to position `end_lsn`, all of which must be
-    whole. (records, bytes); the caller sees to it that the segment stays."""
+    """Reads all records of a log in use, from the start of `segment` up to position `end_lsn`; all must be intact.
+    Returns (records, bytes). The caller must keep the segment from being released."""

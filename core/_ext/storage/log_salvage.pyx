@@ -1,4 +1,4 @@
-"""The log read without being opened: for verify, which must judge as opening does, and for repair."""
+"""Reads the log without opening it: for verify, which must judge it as opening does, and for repair."""
 import os
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
@@ -55,8 +55,8 @@ def replay_log(FileSystem file_system not None, str directory not None, uint64_t
 
 
 def salvage_segment(FileSystem file_system not None, str directory not None, uint64_t number):
-    """What is whole in segment `number`, wherever it stands: ([(offset, commit_ts, payload), ...], [(offset, bytes) of
-    each piece of damage with something whole behind it, ...])."""
+    """All intact records of segment `number`, even those after damage. Returns ([(offset, commit_ts, payload), ...],
+    [(offset, bytes) of each damaged stretch that intact data follows, ...])."""
     cdef bytes encoded = os.fsencode(directory)
     cdef const char *text = encoded
     cdef SegmentReader reader, following
@@ -73,7 +73,7 @@ def salvage_segment(FileSystem file_system not None, str directory not None, uin
         if not reader.header_valid:
             reader.header.start_lsn = <uint64_t> HIGHEST_LSN     # unknown; accept every record
         elif file_system.exists(os.path.join(directory, "%012d.log" % (number + 1))):
-            # beyond the start of the next segment stands what an earlier recovery has cut off
+            # bytes beyond the start of the next segment were cut off by an earlier recovery
             if log_reader_open(&following, &file_system.handle, text, number + 1) == 0 and following.header_valid:
                 bound = following.header.start_lsn
         while True:
@@ -103,8 +103,8 @@ def salvage_segment(FileSystem file_system not None, str directory not None, uin
 
 
 def check_records(FileSystem file_system not None, str directory not None, uint64_t segment, uint64_t end_lsn):
-    """Reads all records of a log in use, from the first of `segment` up to position `end_lsn`, all of which must be
-    whole. (records, bytes); the caller sees to it that the segment stays."""
+    """Reads all records of a log in use, from the start of `segment` up to position `end_lsn`; all must be intact.
+    Returns (records, bytes). The caller must keep the segment from being released."""
     cdef bytes encoded = os.fsencode(directory)
     cdef const char *text = encoded
     cdef LogCursor *cursor = NULL

@@ -6,7 +6,7 @@ from .files cimport FileHandle, FileSystemHandle
 from .platform cimport mutex_t
 
 cdef enum:
-    LOG_PATH_BYTES = 4096            # room for a path, its end included
+    LOG_PATH_BYTES = 4096            # room for a path, including its terminator
     SPARE_SEGMENTS = 3               # files kept for reuse
     SEGMENT_GRAIN_BYTES = 4096       # sizes of segments are multiples of it
 
@@ -15,7 +15,7 @@ cdef struct Segment:
     uint64_t size                    # bytes of the file
     uint64_t start_lsn
     uint64_t end_lsn                 # set when it is sealed
-    uint64_t synced_lsn              # set by the thread that has Log.syncing
+    uint64_t synced_lsn              # set by the thread that holds Log.syncing
     bint header_synced               # likewise
     FileHandle *file                 # NULL: sealed and synced, header included
     Segment *next                    # newer; set when it is sealed
@@ -25,9 +25,9 @@ cdef struct SegmentPool:
     FileSystemHandle *fs
     char *directory
     uint64_t segment_bytes           # of an ordinary segment
-    # guarded by `making`
-    mutex_t making                   # see segments_lock
-    Segment *prepared                # the next segment but for its header
+    # guarded by `mutex`
+    mutex_t mutex                    # see segments_lock
+    Segment *prepared                # the next segment, still without its header
     uint64_t spares[SPARE_SEGMENTS]  # numbers that name files for reuse
     size_t spare_count
 
@@ -39,13 +39,13 @@ cdef int log_path(const char *directory, uint64_t number, char *out) noexcept no
 cdef int segments_init(SegmentPool *pool, FileSystemHandle *fs, const char *directory,
                        uint64_t segment_bytes) noexcept nogil
 cdef void segments_free(SegmentPool *pool) noexcept nogil        # files stay
-# Takes `making`. A holder may need the GIL (bridged file systems), so it is awaited without.
+# Takes the pool's mutex. Waits without the GIL, because the holder may need it (bridged file systems).
 cdef void segments_lock(SegmentPool *pool) noexcept nogil
 cdef void segments_unlock(SegmentPool *pool) noexcept nogil
-# With `making`: sees to it that `prepared` is segment `number`, with at least `size` bytes.
-# `is_mapped`: records are to be stored into its mapping; else they are written.
+# Under the pool's mutex: ensures that `prepared` is segment `number`, with at least `size` bytes. `is_mapped`: records
+# will be stored through a mapping instead of written.
 cdef int segments_prepare(SegmentPool *pool, uint64_t number, uint64_t size, bint is_mapped) noexcept nogil
-# With `making`: the file of a segment that is no longer needed becomes a spare or goes.
+# Under the pool's mutex: keeps the file of a released segment as a spare, or removes it.
 cdef int segments_recycle(SegmentPool *pool, uint64_t number, uint64_t size) noexcept nogil
 cdef int segments_unlink(SegmentPool *pool, uint64_t number) noexcept nogil
 cdef void segment_free(Segment *segment) noexcept nogil          # closes; NULL is allowed

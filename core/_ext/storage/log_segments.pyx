@@ -1,8 +1,8 @@
 """Files for the write-ahead log: made ahead of need, reused, removed.
 
-Overwriting a file that has its blocks is about twice as fast to sync as extending one: hence spares,
-and a segment that is prepared while its predecessor fills. All that can fail or take long (a full
-disk, the sync of the folder) happens before the segment is used.
+Syncing an overwritten file is about twice as fast as syncing an extended one. So the log keeps spares, and prepares a
+segment while its predecessor fills. Everything that can fail or take long (a full disk, the sync of the folder) happens
+before the segment is used.
 
 A spare keeps its old name and bytes until it is used; recovery ignores numbers below the manifest's
 first segment, and the CRCs of its stale records begin with another segment number.
@@ -36,7 +36,7 @@ cdef int log_path(const char *directory, uint64_t number, char *out) noexcept no
 
 cdef int segments_init(SegmentPool *pool, FileSystemHandle *fs, const char *directory,
                        uint64_t segment_bytes) noexcept nogil:
-    mutex_init(&pool.making)
+    mutex_init(&pool.mutex)
     pool.fs = fs
     pool.prepared = NULL
     pool.spare_count = 0
@@ -54,23 +54,23 @@ cdef void segment_free(Segment *segment) noexcept nogil:
 cdef void segments_free(SegmentPool *pool) noexcept nogil:
     segment_free(pool.prepared)
     free(pool.directory)
-    mutex_destroy(&pool.making)
+    mutex_destroy(&pool.mutex)
 
 
 cdef void segments_lock(SegmentPool *pool) noexcept nogil:
     cdef PyThreadState *state
-    if mutex_trylock(&pool.making):
+    if mutex_trylock(&pool.mutex):
         return
     if not PyGILState_Check():
-        mutex_lock(&pool.making)
+        mutex_lock(&pool.mutex)
         return
     state = PyEval_SaveThread()
-    mutex_lock(&pool.making)
+    mutex_lock(&pool.mutex)
     PyEval_RestoreThread(state)
 
 
 cdef void segments_unlock(SegmentPool *pool) noexcept nogil:
-    mutex_unlock(&pool.making)
+    mutex_unlock(&pool.mutex)
 
 
 cdef int segments_unlink(SegmentPool *pool, uint64_t number) noexcept nogil:
@@ -79,7 +79,7 @@ cdef int segments_unlink(SegmentPool *pool, uint64_t number) noexcept nogil:
     return fs_unlink(pool.fs, path) if status == 0 else status
 
 
-# Creates or renames the file and readies it for a header. What is left after failure is the caller's.
+# Creates or renames the file and readies it for a header. The caller cleans up after a failure.
 cdef int _make_file(SegmentPool *pool, const char *path, Segment *segment, bint is_mapped) noexcept nogil:
     cdef char spare[LOG_PATH_BYTES]
     cdef bint reused = pool.spare_count > 0 and segment.size == pool.segment_bytes
@@ -96,7 +96,7 @@ cdef int _make_file(SegmentPool *pool, const char *path, Segment *segment, bint 
         status = fs_open(pool.fs, path, OPEN_CREATE, &segment.file)
     if status == 0:
         status = file_allocate(segment.file, segment.size)
-    if status == 0 and reused:       # of another size when segment_bytes was changed
+    if status == 0 and reused:       # its size differs if segment_bytes was changed
         size = file_size(segment.file)
         if size < 0:
             status = <int> size
@@ -117,7 +117,7 @@ cdef int segments_prepare(SegmentPool *pool, uint64_t number, uint64_t size, bin
     if pool.prepared != NULL:
         if pool.prepared.size >= size:
             return 0
-        segment_free(pool.prepared)  # the name is needed; making it anew empties the file
+        segment_free(pool.prepared)  # too small; creating it again empties the file
         pool.prepared = NULL
     status = log_path(pool.directory, number, path)
     if status < 0:

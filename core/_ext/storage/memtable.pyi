@@ -8,10 +8,10 @@ class MemtableHandle:
     def __init__(self, capacity: int) -> None:
         """An empty memtable with an arena of `capacity` bytes (at least 4 KiB)."""
     def is_shared(self) -> bool:
-        """Whether anyone else (a view, perhaps one that only a scan still holds) refers to the memtable."""
+        """Whether anything else refers to the memtable: a view, perhaps one that only a scan still holds."""
     @property
     def first_value_file(self) -> int:
-        """Smallest number of a value file it points into; the largest number there is when it points into none."""
+        """The smallest number of a value file that it points into; the largest possible number if there is none."""
     def insert(self, key: bytes, ts: int, kind: int, value: bytes) -> None:
         """Add a version; LimitExceeded when the arena is full."""
     def add_tombstone(self, start: bytes, stop: bytes, ts: int) -> None:
@@ -21,7 +21,7 @@ class MemtableHandle:
     def scan(self, start: bytes | None = None, reverse: bool = False) -> list[tuple[bytes, int, int, bytes]]:
         """All (key, ts, kind, value) from the first key >= `start`; reversed: from the last key < `start`."""
     def defer_order(self) -> None:
-        """Let inserts only append until `restore_order`; no cursor and no old snapshot until then."""
+        """Let inserts only append until `restore_order`; cursors and old snapshots cannot read it until then."""
     def restore_order(self) -> None:
         """Bring all entries into order after `defer_order`."""
     @property

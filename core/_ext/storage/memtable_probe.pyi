@@ -15,14 +15,14 @@ def probe(handle: MemtableHandle, first: int, count: int, shuffled: bool = True,
     """How many of these entries of `fill` are found, without the GIL; CorruptionError for a wrong value."""
 
 def seek_again(handle: MemtableHandle, number: int, times: int, shuffled: bool = True, padding: int = 0) -> None:
-    """Seek an entry of `fill` so many times, without the GIL; CorruptionError when standing before it."""
+    """Seek an entry of `fill` repeatedly, without the GIL; CorruptionError if a seek lands before it."""
 
 def walk(handle: MemtableHandle, reverse: bool = False) -> int:
     """Number of versions met from end to end, without the GIL; CorruptionError when out of order."""
 
 @final
 class MemtableCursor:
-    """A cursor over all versions; every move returns the entry (key, ts, kind, value) it stands on, or None."""
+    """A cursor over all versions; every move returns the current entry (key, ts, kind, value), or None."""
 
     def __init__(self, handle: MemtableHandle) -> None: ...
     def first(self) -> tuple[bytes, int, int, bytes] | None:

@@ -1,7 +1,7 @@
 """Memtables driven from Python: a cursor move by move, and loops without the GIL for tests and measurements.
 
-`fill` inserts numbered entries whose value follows from the key and the timestamp, so that `probe`, in
-other threads and at the same time, can tell a right answer from a wrong one without asking anybody.
+`fill` inserts numbered entries whose value follows from the key and the timestamp, so that concurrent calls of `probe`
+in other threads can check each answer by themselves.
 """
 cimport cython
 from libc.stdint cimport UINT64_MAX, int64_t, uint64_t
@@ -50,7 +50,7 @@ cdef int64_t _probe(Memtable *memtable, uint64_t first, uint64_t count, bint shu
     cdef char key[16]
     cdef char value[16]
     cdef uint64_t number
-    cdef int64_t found = 0
+    cdef int64_t hits = 0
     cdef Found entry
     for number in range(first, first + count):
         _numbered(number, shuffled, 0, key, value)
@@ -58,8 +58,8 @@ cdef int64_t _probe(Memtable *memtable, uint64_t first, uint64_t count, bint shu
             put_u64(value + 8, entry.ts)
             if entry.ts > snapshot or entry.value_size < 16 or memcmp(entry.value, value, 16) != 0:
                 return fail(CORRUPTION, "a key with another key's value", NULL, number)
-            found += 1
-    return found
+            hits += 1
+    return hits
 
 
 cdef int64_t _walk(Cursor *cursor, bint reverse) noexcept nogil:
@@ -96,12 +96,12 @@ def fill(MemtableHandle handle not None, uint64_t first, uint64_t count, bint sh
 def probe(MemtableHandle handle not None, uint64_t first, uint64_t count, bint shuffled=True,
           uint64_t snapshot=UINT64_MAX):
     """How many of these entries of `fill` are found, without the GIL; CorruptionError for a wrong value."""
-    cdef int64_t found
+    cdef int64_t hits
     with nogil:
-        found = _probe(handle.memtable, first, count, shuffled, snapshot)
-    if found < 0:
-        raise_status(<int> found)
-    return found
+        hits = _probe(handle.memtable, first, count, shuffled, snapshot)
+    if hits < 0:
+        raise_status(<int> hits)
+    return hits
 
 
 cdef int _seek_again(Cursor *cursor, uint64_t number, uint64_t times, bint shuffled, size_t padding) noexcept nogil:
@@ -120,7 +120,7 @@ cdef int _seek_again(Cursor *cursor, uint64_t number, uint64_t times, bint shuff
 
 def seek_again(MemtableHandle handle not None, uint64_t number, uint64_t times, bint shuffled=True,
                size_t padding=0):
-    """Seek an entry of `fill` so many times, without the GIL; CorruptionError when standing before it."""
+    """Seek an entry of `fill` repeatedly, without the GIL; CorruptionError if a seek lands before it."""
     cdef MemtableCursor cursor = MemtableCursor(handle)
     cdef int status
     if padding > PADDING_MAX:
@@ -144,7 +144,7 @@ def walk(MemtableHandle handle not None, bint reverse=False):
 
 @cython.final
 cdef class MemtableCursor:
-    """A cursor over all versions; every move returns the entry (key, ts, kind, value) it stands on, or None."""
+    """A cursor over all versions; every move returns the current entry (key, ts, kind, value), or None."""
     cdef Cursor *cursor
 
     def __cinit__(self, MemtableHandle handle not None):

@@ -19,8 +19,8 @@ cdef struct SortItem:
     uint32_t link
 
 
-# Up to 8 bytes as a number that compares like the bytes; what is missing counts as zeros. Loads a
-# whole word: a key is never the last thing in an arena, there is slack behind it.
+# Up to 8 bytes as a number that compares like the bytes, padded with zeros. Loading a whole word is safe, because an
+# arena has slack after its last key.
 cdef inline uint64_t _big_endian(const char *p, size_t size) noexcept nogil:
     if size >= 8:
         return bswap64(get_u64(p))
@@ -71,7 +71,7 @@ cdef SortItem *_sort(const char *arena, SortItem *source, SortItem *target, size
     return source
 
 
-# How many first bytes all keys have in common.
+# The length of the prefix that all keys share.
 cdef size_t _shared_bytes(const char *arena, uint32_t link) noexcept nogil:
     cdef const Node *node = node_at(arena, link)
     cdef const char *first = node_key(node)

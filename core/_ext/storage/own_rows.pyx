@@ -4,11 +4,11 @@ Committed timestamps are even and a transaction reads at (snapshot + 1), a times
 carry, so the ordinary rule of visibility puts them on top.
 
     index of the write set    a@7 a@2 b@9 b@4 c@5 ...        keys ascending, sequence numbers descending
-    own rows since 8          a@7     b@4     c@5            one for each key: what was written since is not seen
+    own rows since 8          a@7     b@4     c@5            one for each key; later writes are not seen
 
-A scan must not move under the program that writes while it reads (as in PostgreSQL, it sees what was there when it
-began). It needs no copy for that, since an index only grows: it passes over what came later, and over what had been
-rolled back. So finding the first row costs the same however much the transaction has written.
+As in PostgreSQL, a scan sees the state at its start, even if the program writes while it reads. That needs no copy,
+since an index only grows: the scan skips later writes and those that had been rolled back. So finding the first row
+costs the same however much the transaction has written.
 """
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
@@ -19,48 +19,48 @@ from .census cimport OWN_ROWS, count_birth, count_death
 from .cursor cimport Cursor, compare_keys
 from .held cimport Held, hold, holds
 from .status cimport NO_MEMORY, NO_OFFSET, fail
-from .write_set cimport Undone, WriteSet, undone_place, write_set_count, write_set_cursor, write_set_may_have
+from .write_set cimport Undone, WriteSet, undone_interval, write_set_count, write_set_cursor, write_set_may_have
 
 cdef struct OwnRows:
     Cursor cursor                    # first: a pointer to it is a pointer to the whole
     Cursor *source
-    uint64_t last_sequence           # that counts
+    uint64_t last_sequence           # the newest write that the cursor sees
     Undone *undone
     size_t undone_count
-    Held left                        # the key that a move backwards leaves
+    Held from_key                    # the key that a backward move starts from
 
 
-cdef inline int _show(OwnRows *self) noexcept nogil:
+cdef inline int _expose_row(OwnRows *self) noexcept nogil:
     self.cursor.key, self.cursor.key_size = self.source.key, self.source.key_size
     self.cursor.value, self.cursor.value_size = self.source.value, self.source.value_size
     self.cursor.kind = self.source.kind
     return 1
 
 
-cdef inline bint _counts(const OwnRows *self) noexcept nogil:
+cdef inline bint _is_visible(const OwnRows *self) noexcept nogil:
     return self.source.ts <= self.last_sequence and (
-        self.undone_count == 0 or undone_place(self.undone, self.undone_count, self.source.ts) == 0)
+        self.undone_count == 0 or undone_interval(self.undone, self.undone_count, self.source.ts) == 0)
 
 
 cdef int _settle(OwnRows *self, int moved) noexcept nogil:
-    """Forward to the first write that counts."""
-    while moved == 1 and not _counts(self):
+    """Moves forward to the first visible write."""
+    while moved == 1 and not _is_visible(self):
         moved = self.source.next(self.source)
-    return _show(self) if moved == 1 else moved
+    return _expose_row(self) if moved == 1 else moved
 
 
 cdef int _settle_before(OwnRows *self, int moved) noexcept nogil:
-    """Backwards to a key with a write that counts, and to the last of them."""
+    """Moves backwards to a key with a visible write, and to the newest such write."""
     while moved == 1:
-        if hold(&self.left, self.source.key, self.source.key_size) < 0:
+        if hold(&self.from_key, self.source.key, self.source.key_size) < 0:
             return NO_MEMORY
-        moved = self.source.seek(self.source, self.left.data, self.left.size)
-        while moved == 1 and holds(&self.left, self.source.key, self.source.key_size):
-            if _counts(self):
-                return _show(self)
+        moved = self.source.seek(self.source, self.from_key.data, self.from_key.size)
+        while moved == 1 and holds(&self.from_key, self.source.key, self.source.key_size):
+            if _is_visible(self):
+                return _expose_row(self)
             moved = self.source.next(self.source)
         if moved >= 0:
-            moved = self.source.seek_before(self.source, self.left.data, self.left.size)
+            moved = self.source.seek_before(self.source, self.from_key.data, self.from_key.size)
     return moved
 
 
@@ -91,16 +91,16 @@ cdef int _next(Cursor *cursor) noexcept nogil:
 
 cdef int _previous(Cursor *cursor) noexcept nogil:
     cdef OwnRows *self = <OwnRows *> cursor
-    if hold(&self.left, self.source.key, self.source.key_size) < 0:
+    if hold(&self.from_key, self.source.key, self.source.key_size) < 0:
         return NO_MEMORY
-    return _settle_before(self, self.source.seek_before(self.source, self.left.data, self.left.size))
+    return _settle_before(self, self.source.seek_before(self.source, self.from_key.data, self.from_key.size))
 
 
 cdef void _free(Cursor *cursor) noexcept nogil:
     cdef OwnRows *self = <OwnRows *> cursor
     self.source.free(self.source)
     free(self.undone)
-    free(self.left.data)
+    free(self.from_key.data)
     free(self)
     count_death(OWN_ROWS)
 
@@ -139,7 +139,7 @@ cdef int own_rows_cursor(WriteSet *writes, const char *start, size_t start_size,
     self.cursor.seek_last = _seek_last
     self.cursor.seek = _seek
     self.cursor.seek_before = _seek_before
-    self.cursor.next = self.cursor.next_key = _next         # each key is there once
+    self.cursor.next = self.cursor.next_key = _next         # each key occurs once
     self.cursor.previous = _previous
     self.cursor.free = _free
     out[0] = &self.cursor

@@ -81,8 +81,8 @@ static inline uint64_t monotonic_ns(void) {
     clock_gettime(CLOCK_MONOTONIC, &t);
     return (uint64_t)t.tv_sec * 1000000000ull + (uint64_t)t.tv_nsec;
 }
-/* wall clock as the first part of a commit timestamp: unix milliseconds << 18 | microseconds << 8. The kernel's last tick
-   would do in a quarter of the 30 ns, and would not tell what was committed before a moment from what came after it. */
+/* wall clock as the first part of a commit timestamp: unix milliseconds << 18 | microseconds << 8. The coarse clock
+   would take a quarter of the 30 ns, but could not tell commits just before a moment from those just after it. */
 static inline uint64_t commit_clock(void) {
     struct timespec t;
     clock_gettime(CLOCK_REALTIME, &t);
@@ -158,9 +158,9 @@ static inline uint32_t match16_u32(const uint32_t *slots, uint32_t mask, uint32_
     __m128i d = _mm_cmpeq_epi32(_mm_and_si128(_mm_loadu_si128(s + 3), m), w);
     return (uint32_t)_mm_movemask_epi8(_mm_packs_epi16(_mm_packs_epi32(a, b), _mm_packs_epi32(c, d)));
 #else
-    uint32_t found = 0;
-    for (int i = 0; i < 16; i++) found |= (uint32_t)((slots[i] & mask) == want) << i;
-    return found;
+    uint32_t matches = 0;
+    for (int i = 0; i < 16; i++) matches |= (uint32_t)((slots[i] & mask) == want) << i;
+    return matches;
 #endif
 }
 static inline uint32_t lowest_bit(uint32_t v) { return (uint32_t)__builtin_ctz(v); }

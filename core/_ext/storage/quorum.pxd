@@ -1,4 +1,4 @@
-# Commits of a replicated database that wait until a majority has them. NULL in an engine that stands alone.
+# Commits of a replicated database that wait until a majority has them. An engine that is not replicated has none.
 from libc.stdint cimport uint32_t, uint64_t
 
 from .log cimport Log
@@ -10,7 +10,7 @@ cdef enum Outcome:                   # of a commit; 0: a majority has it
     NOT_LEADER = -19                 # another node takes the writes; or it was taken back
     COMMIT_UNKNOWN = -20             # no majority has confirmed it in time; it may still come to be
 
-cdef struct Waiter:                  # on the stack of the thread that waits
+cdef struct Waiter:                  # on the stack of the waiting thread
     uint64_t index                   # the commit's timestamp
     int outcome
     condition_t changed
@@ -19,7 +19,7 @@ cdef struct Waiter:                  # on the stack of the thread that waits
 
 cdef struct Quorum:
     # guarded by the engine's commit lock
-    bint leads                       # commits of this node's own are taken
+    bint leads                       # this node accepts commits
     uint64_t last_mark               # index of the newest mark, or where the log begins
     # atomic
     uint64_t withheld                # a memtable waits for its entries up to here to be committed; 0: none does
@@ -28,14 +28,14 @@ cdef struct Quorum:
     Waiter *newest
     uint32_t waiting
     uint64_t committed               # a majority has all entries up to here
-    uint64_t patience_ms             # so long a commit waits for a majority
+    uint64_t timeout_ms              # how long a commit waits for a majority
     int wake_fd                      # of an eventfd: readable when there are new entries to send; -1: none
-    uint32_t is_awake                # atomic; whoever reads wake_fd clears it
+    uint32_t is_awake                # atomic; the reader of wake_fd clears it
 
-cdef Quorum *quorum_new(uint64_t patience_ms) noexcept nogil           # NULL: no memory
+cdef Quorum *quorum_new(uint64_t timeout_ms) noexcept nogil            # NULL: no memory
 cdef void quorum_free(Quorum *quorum) noexcept nogil                   # nobody may wait any more
-# Returns when the commit is on a majority's disks, this one's among them or not; or how it ended otherwise.
+# Returns 0 once the commit is on the disks of a majority, which need not include this node; otherwise its Outcome.
 cdef int quorum_wait(Quorum *quorum, Log *log, uint64_t index, uint64_t end_lsn) noexcept nogil
-# Ends the waiting of those whose index is in (after, until].
+# Wakes the waiters whose index is in (after, until], with this outcome.
 cdef void quorum_settle(Quorum *quorum, uint64_t after, uint64_t until, int outcome) noexcept nogil
-cdef uint32_t quorum_waiting(Quorum *quorum) noexcept nogil            # how many wait
+cdef uint32_t quorum_waiting(Quorum *quorum) noexcept nogil            # the number of waiters

@@ -3,8 +3,8 @@
     session     append, memtable | own disk ........ | wait ..... | answered
     consensus   sends the entry  | others answer ........| settle |
 
-Each waits on a condition of its own, so that only those wake whose turn has come. They stand in the order of their
-indexes; most come in that order, too.
+Each commit waits on its own condition, so that only the settled ones wake. Waiters are listed in index order, in which
+most of them also arrive.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stdlib cimport calloc, free
@@ -16,11 +16,11 @@ from .platform cimport (add_u32, condition_destroy, condition_init, condition_si
 from .status cimport NO_OFFSET, fail
 
 
-cdef Quorum *quorum_new(uint64_t patience_ms) noexcept nogil:
+cdef Quorum *quorum_new(uint64_t timeout_ms) noexcept nogil:
     cdef Quorum *quorum = <Quorum *> calloc(1, sizeof(Quorum))
     if quorum != NULL:
         mutex_init(&quorum.mutex)
-        quorum.patience_ms, quorum.wake_fd = patience_ms, -1
+        quorum.timeout_ms, quorum.wake_fd = timeout_ms, -1
     return quorum
 
 
@@ -30,7 +30,7 @@ cdef void quorum_free(Quorum *quorum) noexcept nogil:
         free(quorum)
 
 
-# With the mutex.
+# The caller holds the mutex.
 cdef void _enter(Quorum *quorum, Waiter *waiter) noexcept nogil:
     cdef Waiter *older = quorum.newest
     cdef Waiter *newer = NULL
@@ -58,7 +58,7 @@ cdef void _leave(Quorum *quorum, Waiter *waiter) noexcept nogil:
 
 
 cdef int quorum_wait(Quorum *quorum, Log *log, uint64_t index, uint64_t end_lsn) noexcept nogil:
-    cdef uint64_t now, deadline = monotonic_ns() + quorum.patience_ms * 1000000
+    cdef uint64_t now, deadline = monotonic_ns() + quorum.timeout_ms * 1000000
     cdef uint64_t one = 1
     cdef Waiter waiter
     condition_init(&waiter.changed)
@@ -69,7 +69,7 @@ cdef int quorum_wait(Quorum *quorum, Log *log, uint64_t index, uint64_t end_lsn)
     mutex_unlock(&quorum.mutex)
     if quorum.wake_fd >= 0 and add_u32(&quorum.is_awake, 1) == 0:
         write(quorum.wake_fd, &one, sizeof(one))
-    log_wait_durable(log, end_lsn)   # a failure is no answer yet: others may have it on their disks
+    log_wait_durable(log, end_lsn)   # a failure decides nothing: other nodes may have it on disk
     mutex_lock(&quorum.mutex)
     while waiter.outcome == OPEN:
         now = monotonic_ns()

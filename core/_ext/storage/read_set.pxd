@@ -1,12 +1,12 @@
-# Read set: what a serializable transaction has read, for commit to check that nobody wrote it since.
+# Read set: the keys and ranges that a serializable transaction has read; commit checks that nobody wrote them since.
 #
 #   table   | 3 | . | 1 | . | 2 | . |      open addressing over the 64-bit hash; position in keys + 1
 #   keys    | key 1 | key 2 | key 3 |      in the order of first reading
 #   ranges  | [start, stop) | [start, - )  what scans passed over, gaps included; no stop: to the end
 #   arena   the bytes of all these keys; addressed by offset, because it moves when it grows
 #
-# One thread at a time (the transaction's lock). Nothing is ever taken out: what was read stays read,
-# a rollback to a savepoint included, since the program has seen it.
+# One thread at a time (the transaction's lock). Nothing is ever removed, not even by a rollback to a savepoint, because
+# the program has seen the data.
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
@@ -42,9 +42,9 @@ cdef struct ReadSet:
 
 cdef ReadSet *read_set_new(size_t limit_bytes, size_t limit_keys) noexcept nogil       # NULL: no memory
 cdef void read_set_free(ReadSet *read_set) noexcept nogil                              # NULL is fine
-# Forgets everything, and keeps its memory for what is read next. False: there is so much that it had better go.
+# Empties the set and keeps its memory for reuse. False: the set is too large to keep, and should be freed.
 cdef bint read_set_clear(ReadSet *read_set) noexcept nogil
-# Remembers a key; one that is there already costs nothing. TOO_LARGE: over a limit, not remembered.
+# Adds a key; a duplicate costs nothing. TOO_LARGE: a limit is exceeded, and the key was not added.
 cdef int read_set_add_key(ReadSet *read_set, const char *key, size_t key_size, uint64_t hash_value,
                           uint32_t slot) noexcept nogil
 # Remembers that [start, stop) was read; stop NULL: to the end. `index` receives the number by which
@@ -59,7 +59,7 @@ cdef int read_set_lower_range(ReadSet *read_set, size_t index, const char *start
 
 cdef bint read_set_has_key(const ReadSet *read_set, const char *key, size_t key_size,
                            uint64_t hash_value) noexcept nogil
-# Whether one of the ranges has the key.
+# Whether one of the ranges contains the key.
 cdef bint read_set_has_range(const ReadSet *read_set, const char *key, size_t key_size) noexcept nogil
 
 cdef inline size_t read_set_key_count(const ReadSet *read_set) noexcept nogil:
@@ -68,7 +68,7 @@ cdef inline size_t read_set_key_count(const ReadSet *read_set) noexcept nogil:
 cdef inline size_t read_set_range_count(const ReadSet *read_set) noexcept nogil:
     return read_set.range_count
 
-# What these two give is borrowed until the next call that remembers something.
+# The results of these two functions are borrowed until the next call that adds something.
 cdef inline void read_set_key(const ReadSet *read_set, size_t i, const char **key, size_t *size,
                               uint64_t *hash_value, uint32_t *slot) noexcept nogil:
     key[0] = read_set.arena + read_set.keys[i].offset

@@ -9,13 +9,13 @@ what it saw and no more:
 
     scan [b, z)   begin [b, b)    saw "d": extend [b, d\\0)    saw "k": extend [b, k\\0)    stops here
 
-Keys are deduplicated by a hash table. Beyond the limit they become ranges, one for each table or index, from the first
-key to the last: others may then be in conflict who are not, as with a lock that is escalated, but no transaction ends
-for what it has read. Ranges are joined with the last one only; that catches pages
-of one listing and the same scan made again, without a search at every scan.
+A hash table removes duplicate keys. Beyond the limit, the keys of each table or index become one range from the first
+key to the last. As with lock escalation, this may cause false conflicts, but no transaction fails for reading too many
+keys. A new range is joined only with the previous one; that catches the pages of one listing and repeated scans,
+without a search at every scan.
 
-The bounds of a range live in the arena. A longer bound that no longer fits its place moves to a new
-one with room to spare; the old place is lost, at most as many bytes again as the bound has.
+The bounds of a range live in the arena. A bound that outgrows its space moves to a new one with room to spare. The old
+space is wasted, but is never larger than the bound.
 """
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -30,13 +30,13 @@ from .held cimport Held, hold, key_after
 from .status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
 
 cdef enum:
-    AREA_BYTES = 5                   # that keys of one table or index begin with: prefix and id
-    MOST_AREAS = 64
-    JOINED_KEYS = 1024               # fewer stay as they are
+    AREA_BYTES = 5                   # the prefix that all keys of one table or index share: keyspace and id
+    MAX_AREAS = 64
+    JOINED_KEYS = 1024               # fewer keys are never joined into ranges
 
 cdef size_t KEY_BYTES_MAX = 1 << 30                     # sizes and capacities have 32 bits
 cdef size_t FIRST_TABLE_SIZE = 16
-cdef size_t MOST_KEPT_BYTES = 65536                          # by read_set_clear
+cdef size_t MAX_REUSED_BYTES = 65536                         # by read_set_clear
 
 
 cdef ReadSet *read_set_new(size_t limit_bytes, size_t limit_keys) noexcept nogil:
@@ -61,7 +61,7 @@ cdef void read_set_free(ReadSet *read_set) noexcept nogil:
 
 
 cdef bint read_set_clear(ReadSet *read_set) noexcept nogil:
-    if read_set.arena_capacity > MOST_KEPT_BYTES or read_set.table_size > FIRST_TABLE_SIZE:
+    if read_set.arena_capacity > MAX_REUSED_BYTES or read_set.table_size > FIRST_TABLE_SIZE:
         return False
     if read_set.key_count:
         memset(read_set.table, 0, read_set.table_size * sizeof(uint32_t))
@@ -76,7 +76,7 @@ cdef inline size_t _used(const ReadSet *read_set) noexcept nogil:
             + read_set.key_count * (sizeof(ReadKey) + 2 * sizeof(uint32_t)))
 
 
-# OK when `more` bytes, bookkeeping included, keep to the limit.
+# OK if `more` bytes, including bookkeeping, stay within the limit.
 cdef int _check_limit(const ReadSet *read_set, size_t more) noexcept nogil:
     cdef char message[160]
     cdef size_t used = _used(read_set)
@@ -88,7 +88,7 @@ cdef int _check_limit(const ReadSet *read_set, size_t more) noexcept nogil:
     return fail(TOO_LARGE, message, NULL, <uint64_t> NO_OFFSET)
 
 
-# `array` with room for `needed` items, or NULL (and `array` is as it was).
+# Returns `array` with room for `needed` items, or NULL; `array` is then unchanged.
 cdef void *_grown(void *array, size_t *capacity, size_t needed, size_t item_bytes) noexcept nogil:
     cdef size_t larger = capacity[0] if capacity[0] else 16
     if needed <= capacity[0] and array != NULL:
@@ -140,21 +140,21 @@ cdef int _grow_table(ReadSet *read_set) noexcept nogil:
     return OK
 
 
-# Where the key is in the table, or the free place where it belongs.
+# The key's position in the table, or the free position where it belongs.
 cdef size_t _table_position(const ReadSet *read_set, const char *key, size_t key_size,
                             uint64_t hash_value) noexcept nogil:
     cdef size_t position = hash_value & (read_set.table_size - 1)
-    cdef const ReadKey *known
+    cdef const ReadKey *candidate
     while read_set.table[position]:
-        known = &read_set.keys[read_set.table[position] - 1]
-        if (known.hash_value == hash_value and known.size == key_size
-                and memcmp(read_set.arena + known.offset, key, key_size) == 0):
+        candidate = &read_set.keys[read_set.table[position] - 1]
+        if (candidate.hash_value == hash_value and candidate.size == key_size
+                and memcmp(read_set.arena + candidate.offset, key, key_size) == 0):
             break
         position = (position + 1) & (read_set.table_size - 1)
     return position
 
 
-# Keys of one table or index, which begin alike.
+# The keys of one table or index, which share a prefix.
 cdef struct Area:
     uint64_t start
     const ReadKey *first
@@ -177,7 +177,7 @@ cdef size_t _areas_of(const ReadSet *read_set, Area *areas) noexcept nogil:
         j = 0
         while j < count and areas[j].start != start:
             j += 1
-        if j == count and count < <size_t> MOST_AREAS:
+        if j == count and count < <size_t> MAX_AREAS:
             areas[j].start, areas[j].first, areas[j].last = start, key, key
             count += 1
             continue
@@ -189,9 +189,9 @@ cdef size_t _areas_of(const ReadSet *read_set, Area *areas) noexcept nogil:
     return count
 
 
-# All keys become ranges. Those that are there already keep their numbers.
+# Replaces all keys by ranges. Existing ranges keep their indexes.
 cdef int _join_keys(ReadSet *read_set) noexcept nogil:
-    cdef Area areas[MOST_AREAS]
+    cdef Area areas[MAX_AREAS]
     cdef ReadSet old = read_set[0]
     cdef const ReadRange *bounds
     cdef const ReadKey *last
@@ -287,7 +287,7 @@ cdef int _set_bound(ReadSet *read_set, const char *data, size_t size, uint64_t *
     cdef int status
     if size > KEY_BYTES_MAX:
         return fail(TOO_LARGE, "key too long", NULL, <uint64_t> NO_OFFSET)
-    if size <= capacity[0] and capacity[0]:              # an empty bound has a place too: NULL is an open end
+    if size <= capacity[0] and capacity[0]:              # even an empty bound gets space, since NULL means an open end
         if size:
             memcpy(read_set.arena + offset[0], data, size)
     else:
@@ -368,7 +368,7 @@ cdef int read_set_begin_range(ReadSet *read_set, const char *start, size_t start
                               size_t stop_size, size_t *index) noexcept nogil:
     cdef int status
     if stop != NULL and compare_keys(start, start_size, stop, stop_size) > 0:
-        stop, stop_size = start, start_size              # upside down: nothing lies in it
+        stop, stop_size = start, start_size              # an inverted range is empty
     if read_set.range_count and _touches(read_set, &read_set.ranges[read_set.range_count - 1], start, start_size,
                                          stop, stop_size):
         index[0] = read_set.range_count - 1
@@ -400,7 +400,7 @@ cdef class ReadSetProbe:
             raise_status(status)
 
     def begin_range(self, bytes start not None, bytes stop=None):
-        """Remember [start, stop), to the end when `stop` is None; the number to widen it by."""
+        """Remember [start, stop), to the end when `stop` is None; returns the range's index."""
         cdef size_t index
         cdef int status
         if stop is None:
@@ -433,23 +433,23 @@ cdef class ReadSetProbe:
         cdef size_t size, i
         cdef uint64_t hash_value
         cdef uint32_t slot
-        cdef list found = []
+        cdef list keys = []
         for i in range(read_set_key_count(self._read_set)):
             read_set_key(self._read_set, i, &key, &size, &hash_value, &slot)
-            found.append((key[:size], hash_value, slot))
-        return found
+            keys.append((key[:size], hash_value, slot))
+        return keys
 
     def ranges_read(self):
         """[(start, stop or None)] in the order they began."""
         cdef const char *start
         cdef const char *stop
         cdef size_t start_size, stop_size, i
-        cdef list found = []
+        cdef list ranges = []
         for i in range(read_set_range_count(self._read_set)):
             read_set_range(self._read_set, i, &start, &start_size, &stop, &stop_size)
-            found.append((start[:start_size], None if stop == NULL else stop[:stop_size]))
-        return found
+            ranges.append((start[:start_size], None if stop == NULL else stop[:stop_size]))
+        return ranges
 
     def arena_bytes(self):
-        """Bytes that hold keys and bounds, lost ones included."""
+        """Bytes that hold keys and bounds, including wasted space."""
         return self._read_set.arena_size

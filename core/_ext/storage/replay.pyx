@@ -1,7 +1,7 @@
-"""Opening an engine: its log goes back into memtables.
+"""Opens an engine by replaying its log into memtables.
 
-What a commit wrote is checked before any of it is applied: a record whose large values are not there counts as torn,
-or as damage where it had been synced (log_recovery.pyx). A partition skips what its tables have already.
+A commit's writes are checked before any of them is applied. A record whose large values are missing counts as torn, or
+as corrupt if it had been synced (log_recovery.pyx). A partition skips the records that its tables already have.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stdlib cimport calloc, free, malloc, realloc
@@ -57,7 +57,7 @@ cdef int _check_value(Engine engine, const Operation *operation) noexcept nogil:
 
 
 cdef int _keep_mark(Engine engine, uint64_t index, const char *payload, size_t size) noexcept with gil:
-    """For replication.pyx, which has written it."""
+    """Collects a mark for replication.pyx, which wrote it."""
     try:
         engine.marks.append((index, get_u64(payload), PyBytes_FromStringAndSize(payload + 8, size - 8)))
         engine.last_ts = max(engine.last_ts, index - 1)
@@ -72,7 +72,7 @@ cdef int _replay(void *context, uint64_t segment, uint64_t lsn, uint64_t ts, con
 
 
 cdef int _replay_record(Engine engine, uint64_t segment, uint64_t ts, const char *payload, size_t size) noexcept nogil:
-    """One log record back into the memtables; called while the log is opened, by one thread."""
+    """Applies one log record to the memtables; called by one thread while the log is opened."""
     cdef const char *p = payload
     cdef const char *end = payload + size
     cdef Operation operation
@@ -86,10 +86,10 @@ cdef int _replay_record(Engine engine, uint64_t segment, uint64_t ts, const char
     partition = 0
     while partition < engine.partition_count and engine._is_flushed(partition, ts):
         partition += 1
-    if partition == engine.partition_count:                 # as most of a log that is kept for other nodes
+    if partition == engine.partition_count:                 # typical of a log that is kept for other nodes
         engine.last_ts = max(engine.last_ts, ts)
         return 0
-    while p != end:                                         # all of it is checked before any is applied
+    while p != end:                                         # check the whole record before applying any of it
         p = operation_get(p, end, &operation)
         if p == NULL:
             return fail(CORRUPTION, "log record holds a malformed batch", NULL, <uint64_t> NO_OFFSET)
@@ -142,17 +142,19 @@ def recover(Engine engine not None, uint64_t first_segment, flushed_ts not None)
     free(engine.flushed_ts)
     engine.flushed_ts = NULL                                # from here on everything is new
     if status == CORRUPTION and engine.missing_value.status < 0:
-        error_detail()[0] = engine.missing_value            # the log record is whole: what it points to is not
+        error_detail()[0] = engine.missing_value            # the log record is intact, but its value is not
         error_detail().status = CORRUPTION
-    with nogil:                                             # what a killed process wrote may vanish with the power:
-        for k in range(engine.replayed_value_count):        # it must not once log or tables count as durable
+    # The values of a killed process may be only in the page cache. Sync them before the log or tables that point to
+    # them count as durable.
+    with nogil:
+        for k in range(engine.replayed_value_count):
             if status == 0:
                 status = value_log_adopt(engine.values, engine.replayed_values[k])
         if status == 0:
             status = value_log_sync(engine.values)
     if status < 0:
         raise_status(status)
-    for i in range(engine.partition_count):                 # those without replayed writes begin here
+    for i in range(engine.partition_count):                 # memtables without replayed writes begin here
         if engine.view.partitions[i].memtables[0].first_log_segment == 0:
             engine.view.partitions[i].memtables[0].first_log_segment = log_current_segment(engine.log)
     engine.visible_ts = engine.last_ts

@@ -1,1 +1,1 @@
-"""Entries in and out of a replicated engine. No Python names: replication.pyx calls it from C."""
+"""Reads and writes the entries of a replicated engine. No Python names: replication.pyx calls it from C."""

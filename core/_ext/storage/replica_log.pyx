@@ -1,7 +1,7 @@
-"""Entries in and out of a replicated engine: its log and its memtables together. For replication.pyx.
+"""Reads and writes the entries of a replicated engine, in its log and memtables. For replication.pyx.
 
-A follower's entries go where a commit's go, without waiting for room: the flush that would make it may itself wait for
-them to be committed. What is taken back goes from the log first, then from memory.
+A follower appends entries as a commit would, but never waits for room: the flush that would make room may itself be
+waiting for these entries to be committed. A cut removes entries from the log first, then from memory.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -52,7 +52,7 @@ cdef int replica_find(Engine engine, uint64_t after, LogCursor **out) noexcept n
     cdef uint64_t high = log_current_segment(engine.log)
     cdef uint64_t middle
     cdef int status
-    while low < high:                # the last segment that does not begin after it
+    while low < high:                # find the last segment that begins at or before `after`
         middle = high - (high - low) // 2
         status = replica_enter(engine, middle, out)
         if status < 0:
@@ -73,7 +73,7 @@ cdef int _make_room(Engine engine, const char *payload, size_t size) noexcept no
     cdef size_t needed[MAX_PARTITIONS]
     cdef const char *p = payload
     cdef const char *end = payload + size
-    cdef Partition *place
+    cdef Partition *partition
     cdef Operation operation
     cdef uint32_t i
     cdef int status = 0
@@ -85,19 +85,19 @@ cdef int _make_room(Engine engine, const char *payload, size_t size) noexcept no
             needed[engine.partition_of(operation.slot)] += memtable_entry_bytes(operation.key_size,
                                                                                 operation.value_size)
     for i in range(engine.partition_count):
-        place = &engine.view.partitions[i]
-        if status == 0 and place.memtables[0].used + needed[i] > place.memtables[0].capacity:
+        partition = &engine.view.partitions[i]
+        if status == 0 and partition.memtables[0].used + needed[i] > partition.memtables[0].capacity:
             status = engine._rotate(i, max(engine.memtable_bytes, needed[i] + needed[i] // 4))
     return status
 
 
 cdef bint replica_is_behind(Engine engine) noexcept nogil:
-    cdef Partition *place
+    cdef Partition *partition
     cdef uint32_t i
     for i in range(engine.partition_count):
-        place = &engine.view.partitions[i]
-        if place.memtable_count > MAX_MEMTABLES and \
-                place.memtables[place.memtable_count - MAX_MEMTABLES].max_ts <= engine.visible_ts:
+        partition = &engine.view.partitions[i]
+        if partition.memtable_count > MAX_MEMTABLES and \
+                partition.memtables[partition.memtable_count - MAX_MEMTABLES].max_ts <= engine.visible_ts:
             return True
     return False
 
@@ -158,25 +158,25 @@ cdef int replica_append_mark(Engine engine, const char *mark, size_t size, uint6
     buffer_free(&payload)
     if status == 0:
         engine.quorum.last_mark = index
-        engine.last_ts = index - 1                          # commits come after it
+        engine.last_ts = index - 1                          # later commits get larger timestamps
     return status
 
 
-cdef int replica_cut(Engine engine, uint64_t after, uint64_t last_mark, uint64_t *taken_back) noexcept nogil:
+cdef int replica_cut(Engine engine, uint64_t after, uint64_t last_mark, uint64_t *removed_bytes) noexcept nogil:
     cdef LogCursor *cursor = NULL
     cdef int status
     mutex_lock(&engine.commit_mutex)
-    while load_u32(&engine.finishing) != quorum_waiting(engine.quorum):      # on their way to wait, or from there
+    while load_u32(&engine.finishing) != quorum_waiting(engine.quorum):      # commits are entering or leaving the wait
         sleep_us(20)
     status = replica_check(engine)
     if status == 0:
         status = replica_find(engine, after, &cursor)
     if status == 1:
-        taken_back[0] = log_end_lsn(engine.log) - cursor.record.lsn
+        removed_bytes[0] = log_end_lsn(engine.log) - cursor.record.lsn
         status = log_cut(engine.log, cursor.record.lsn)
         if status == 0:
             status = take_back(engine, after)
-            if status < 0:           # the log says something else than memory: only a reopen brings the two together
+            if status < 0:           # log and memtables disagree; only reopening makes them agree again
                 store_u32(&engine.failed, 1)
             engine.last_ts = after & ~<uint64_t> 1
             engine.quorum.last_mark = last_mark

@@ -10,11 +10,11 @@ def newest_entry(engine: Engine) -> int:
 
 @final
 class Replica:
-    """The engine's side of consensus. Once it is made, commits are refused until lead() and wait for commit()."""
-    def __init__(self, engine: Engine, start: int, committed: int, patience_ms: int) -> None: ...
+    """The engine's side of consensus. Once it exists, commits are refused until lead(), and wait for commit()."""
+    def __init__(self, engine: Engine, start: int, committed: int, timeout_ms: int) -> None: ...
     @property
     def start(self) -> int:
-        """Entries up to here cannot be read any more, or never could."""
+        """Entries up to this index cannot be read from the log."""
     @property
     def last(self) -> int:
         """Index of the newest entry."""
@@ -26,61 +26,63 @@ class Replica:
         """Bytes written so far. It grows with each write, cuts included."""
     @property
     def synced(self) -> int:
-        """What `written` was when the last sync that has succeeded began, or more."""
+        """At least the value of `written` at the start of the last successful sync."""
     def all_marks(self) -> list[tuple[int, int, bytes]]:
         """(index, index of the entry before, bytes) of the marks in the log, oldest first."""
     def sync(self) -> None:
-        """Everything written before the call is on disk when it returns."""
+        """Returns when everything written before the call is on disk."""
     def lead(self, mark: bytes) -> tuple[int, int]:
-        """Appends a mark; from now on commits are taken. Returns the index of the entry before, and the mark's own."""
+        """Appends a mark and starts accepting commits. Returns the indexes of the previous entry and of the mark."""
     def follow(self) -> None:
-        """From now on commits are refused; those that wait go on waiting for what becomes of them."""
-    def hold(self, wants: bool) -> None:
-        """Whether commits wait, while this node leads."""
+        """Refuses commits from now on; those already waiting keep waiting for their outcome."""
+    def hold(self, is_paused: bool) -> None:
+        """Pauses or resumes commits while this node leads."""
     def tell(self, fd: int) -> None:
-        """Writes to this eventfd when there are new commits to send, once until rest() is called; -1: no more."""
+        """Sets the eventfd that is signalled when there are new commits to send, once per call of rest(); -1: none."""
     def rest(self) -> None:
-        """To be called before looking for new commits."""
+        """Re-arms the eventfd; call it before looking for new commits."""
     def begin(self, prefix: int, pairs: Iterable[tuple[bytes, bytes | None]]) -> int:
-        """Commits the pairs (value None: delete) of a keyspace and returns at once: their index, which counts when
-        `committed` has reached it and no cut came before. 0: there is no room now."""
+        """Starts a commit of the pairs (value None: delete) in a keyspace, and returns its index without waiting; 0 if
+        there is no room now. The commit has succeeded once `committed` reaches the index without an earlier cut."""
     def tell_outcomes(self, fd: int, answer: Callable[[], object] | None = None) -> None:
-        """Writes to this eventfd when settled() has something to give, or calls `answer` if it is little, from any
-        thread; -1: no more."""
+        """Sets the eventfd that is signalled when settled() has outcomes; -1: none. If there are only a few outcomes,
+        `answer` is called instead, from any thread."""
     def expect(self, begun: Iterable[tuple[tuple[int, int], Any]]) -> None:
-        """((index, end), anything) of commits that TransactionCore.begin_commit() has begun, in the order of their
-        indexes, and from one thread: settled() gives back `anything` when a majority has them."""
+        """Registers ((index, end), token) for commits that TransactionCore.begin_commit() has begun, in index order and
+        from one thread. settled() returns each token once its commit has an outcome."""
     def expire(self) -> None:
-        """Who has waited for too long for a majority is told that the outcome is unknown. To be called now and then."""
+        """Reports an unknown outcome for a commit that has waited too long for a majority. Call it periodically."""
     def settled(self) -> list[tuple[Any, PhantomError | None]]:
-        """(what expect() was given, None or the error that has become of the commit), each once."""
+        """(token from expect(), None or the commit's error) for each new outcome."""
     def append_mark(self, index: int, mark: bytes) -> None:
         """Appends another node's mark."""
     def append(self, data: bytes, after: int) -> bool:
-        """Appends entries that read() returned elsewhere, those up to `after` left out. False: tables come too slowly,
-        and nothing was appended."""
+        """Appends entries that read() returned on another node, skipping those up to `after`. False: flushes lag too
+        far, and nothing was appended."""
     def cut(self, after: int) -> None:
-        """Takes back all entries after this one, which never were committed."""
+        """Removes all entries after this one; they must be uncommitted."""
     def read(self, after: int, until: int, bytes_max: int) -> tuple[bytes, int] | None:
-        """Entries in (after, until], marks left out, and the index of the last of them: as many as bytes_max allows,
-        but at least one. None: they are gone from the log, or a value of theirs is."""
+        """The entries in (after, until] without marks, and the index of the last one: as many as fit bytes_max, but at
+        least one. None: they, or one of their values, are no longer available."""
     def kept_segment(self, segment: int, bytes_kept: int) -> int:
-        """`segment`, or one before it: about so many bytes of the log stay for nodes that are behind."""
+        """`segment`, or an earlier one, so that about `bytes_kept` of the log remain for nodes that lag."""
     def last_before(self, segment: int) -> int:
         """Index of the last entry in segments before this one; `start` when there is none."""
     def commit(self, index: int) -> None:
-        """A majority has all entries up to this one: they are visible, and who waits for them is answered."""
+        """Notes that a majority has all entries up to this one: makes them visible and wakes their waiters."""
     def forget(self, index: int) -> None:
-        """The log is about to lose its entries up to this one; the manifest remembers the mark they stand behind."""
+        """Notes that the log is about to lose its entries up to this one; the manifest records their last mark."""
     def lease(self, until_s: float) -> None:
-        """Consensus says: until then, by time.monotonic(), nobody else leads, and all that was committed is here."""
+        """Sets the lease: until then, by time.monotonic(), no other node leads and this node has all committed
+        entries."""
     def strict_ts(self) -> int:
-        """A timestamp no committed entry is newer than, at a moment after this call began: what is read now and here
-        is up to date. 0: consensus must be asked."""
+        """The newest committed timestamp at some moment during this call, so that a local read at it is up to date. 0:
+        the lease has expired, and consensus must be asked."""
     def wait(self, index: int, timeout_ms: int) -> bool:
-        """Waits until all entries up to this one are visible here; False: the time is up."""
+        """Waits until all entries up to this one are visible here; False on timeout."""
     @property
     def cuts(self) -> int:
-        """How often the log was cut: who reads it from elsewhere may have met the old end."""
+        """How often the log was cut; a reader that sees this change may have read entries that are gone."""
     def end(self) -> None:
-        """For close(), before the log goes: who still waits for a majority is told that the outcome is unknown."""
+        """Reports an unknown outcome to all commits that wait for a majority. close() calls it before closing the
+        log."""

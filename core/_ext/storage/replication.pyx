@@ -1,12 +1,13 @@
-"""An engine as one of several that hold the same: its log is the log they agree on.
+"""A replicated engine: its write-ahead log is the log that the nodes agree on.
 
     index        a commit's timestamp, which is even; marks, the control entries of consensus, have odd ones
-    leader       commits as ever, but each waits for a majority (quorum.pyx) before it is visible and answered
-    follower     append() does what a restart does: log and memtables, invisibly; commit() moves one number
-    cut()        takes back what never had a majority: the end of the log, and its writes in memtables
+    leader       commits as usual, but each waits for a majority (quorum.pyx) before it is visible and returns
+    follower     append() writes log and memtables, invisibly, as recovery does; commit() advances one number
+    cut()        removes entries that never had a majority, from the end of the log and from the memtables
 
-One thread calls all this, but for sync(), which another should: it waits for the disk. So do cut(), which is rare, and
-append() of values that go to the value log. Marks are bytes to the engine; what they say is consensus' business.
+One thread makes all these calls, except sync(), which waits for the disk and belongs in another thread. cut(), which is
+rare, and append() of values for the value log also wait for the disk. The engine treats marks as opaque bytes; only
+consensus interprets them.
 """
 from collections import deque
 
@@ -34,11 +35,11 @@ from .table_format cimport Buffer, buffer_free
 from .values cimport value_log_sync
 
 cdef enum:
-    READERS = 8                      # places in the log from which somebody reads on
-    WAIT_MS = 20                     # between looks whether time is up
+    READERS = 8                      # cached read positions in the log
+    WAIT_MS = 20                     # between checks of the timeout
     ATTEMPTS = 50                    # of begin() to commit
-    CUT_BYTES = 8                    # what a cut counts in `written`
-    FEW = 4                          # outcomes, which are told sooner than another thread wakes
+    CUT_BYTES = 8                    # what a cut adds to `written`
+    FEW_OUTCOMES = 4                 # so few outcomes are reported directly: waking a thread takes longer
 
 cdef uint64_t ALL = 0xFFFFFFFFFFFFFFFF
 
@@ -66,10 +67,10 @@ def newest_entry(Engine engine not None):
 
 @cython.final
 cdef class _Reader:
-    """A place in the log from which somebody reads on."""
+    """A cached read position in the log."""
     cdef LogCursor *cursor
-    cdef uint64_t after              # all up to this entry was read
-    cdef bint has_record             # the cursor stands on the next one
+    cdef uint64_t after              # all entries up to this one were read
+    cdef bint has_record             # the cursor is on the next entry
 
     def __dealloc__(self):
         log_cursor_close(self.cursor)
@@ -77,22 +78,22 @@ cdef class _Reader:
 
 @cython.final
 cdef class Replica:
-    """The engine's side of consensus. Once it is made, commits are refused until lead() and wait for commit()."""
+    """The engine's side of consensus. Once it exists, commits are refused until lead(), and wait for commit()."""
     cdef Engine engine
-    cdef readonly uint64_t start     # entries up to here cannot be read any more, or never could
+    cdef readonly uint64_t start     # entries up to here cannot be read from the log
     cdef list marks                  # (index, index of the entry before, bytes), ascending
     cdef list readers
-    cdef uint64_t taken_back         # bytes, by all cuts
+    cdef uint64_t removed_bytes      # by all cuts
     cdef uint64_t lease_until_ns     # atomic
     cdef bint has_ended
     cdef uint64_t end_at_end, durable_at_end
-    # Commits that nobody waits for in a thread. Guarded by the GIL
-    cdef object expected             # (index, until when it waits, what the caller gave), ascending
-    cdef list outcomes               # (what the caller gave, error or None) for settled()
+    # Commits without a waiting thread. Guarded by the GIL.
+    cdef object expected             # (index, deadline, the caller's token), ascending
+    cdef list outcomes               # (the caller's token, error or None) for settled()
     cdef int answer_fd
     cdef object answer_few
 
-    def __init__(self, Engine engine not None, uint64_t start, uint64_t committed, uint64_t patience_ms):
+    def __init__(self, Engine engine not None, uint64_t start, uint64_t committed, uint64_t timeout_ms):
         if self.engine is not None or engine.quorum != NULL:
             raise TypeError("an engine has one Replica")
         if engine.durability != DURABILITY_COMMIT:
@@ -100,10 +101,10 @@ cdef class Replica:
                               <uint64_t> NO_OFFSET))
         self.engine, self.start, self.readers = engine, start, []
         self.expected, self.outcomes, self.answer_fd = deque(), [], -1
-        self.marks = [mark for mark in engine.marks if mark[0] > start]      # others may be of a former cluster
+        self.marks = [mark for mark in engine.marks if mark[0] > start]      # older marks may be from a former cluster
         with nogil:
             mutex_lock(&engine.commit_mutex)
-            engine.quorum = quorum_new(patience_ms)
+            engine.quorum = quorum_new(timeout_ms)
             if engine.quorum != NULL:
                 engine.frozen = True
                 store_u64(&engine.visible_ts, min(committed & ~<uint64_t> 1, engine.last_ts))
@@ -123,13 +124,13 @@ cdef class Replica:
         return load_u64(&self.engine.visible_ts)
 
     cdef uint64_t _position(self, bint of_durable) except? 0:
-        """Where the log ends, or what of it is on disk; after end(), as it was then."""
+        """The log's end or its durable position; after end(), the value at that time."""
         cdef uint64_t lsn = 0
         cdef uint32_t token
         cdef int status
         if self.has_ended:
             return self.durable_at_end if of_durable else self.end_at_end
-        token = guard_enter(self.engine.guard)              # close() waits for those inside
+        token = guard_enter(self.engine.guard)              # close() waits for readers in the guard
         status = self.engine.check_usable()
         if status == 0:
             lsn = log_durable_lsn(self.engine.log) if of_durable else log_end_lsn(self.engine.log)
@@ -139,19 +140,19 @@ cdef class Replica:
     @property
     def written(self):
         """Bytes written so far. It grows with each write, cuts included."""
-        return self._position(False) + self.taken_back
+        return self._position(False) + self.removed_bytes
 
     @property
     def synced(self):
-        """What `written` was when the last sync that has succeeded began, or more."""
-        return self._position(True) + self.taken_back
+        """At least the value of `written` at the start of the last successful sync."""
+        return self._position(True) + self.removed_bytes
 
     def all_marks(self):
         """(index, index of the entry before, bytes) of the marks in the log, oldest first."""
         return list(self.marks)
 
     def sync(self):
-        """Everything written before the call is on disk when it returns."""
+        """Returns when everything written before the call is on disk."""
         cdef Engine engine = self.engine
         cdef uint32_t token
         cdef int status
@@ -169,7 +170,7 @@ cdef class Replica:
     # ---------------------------------------------------------------- leading
 
     def lead(self, bytes mark not None):
-        """Appends a mark; from now on commits are taken. Returns the index of the entry before, and the mark's own."""
+        """Appends a mark and starts accepting commits. Returns the indexes of the previous entry and of the mark."""
         cdef Engine engine = self.engine
         cdef const char *data = mark
         cdef size_t size = len(mark)
@@ -192,7 +193,7 @@ cdef class Replica:
         return before, index
 
     def follow(self):
-        """From now on commits are refused; those that wait go on waiting for what becomes of them."""
+        """Refuses commits from now on; those already waiting keep waiting for their outcome."""
         cdef Engine engine = self.engine
         store_u64(&self.lease_until_ns, 0)
         with nogil:
@@ -201,27 +202,27 @@ cdef class Replica:
             condition_broadcast(&engine.room_condition)
             mutex_unlock(&engine.commit_mutex)
 
-    def hold(self, bint wants):
-        """Whether commits wait, while this node leads."""
+    def hold(self, bint is_paused):
+        """Pauses or resumes commits while this node leads."""
         cdef Engine engine = self.engine
-        if engine.quorum.leads and engine.frozen != wants:  # another thread changes neither
+        if engine.quorum.leads and engine.frozen != is_paused:  # no other thread changes these two
             with nogil:
                 mutex_lock(&engine.commit_mutex)
-                engine.frozen = wants
+                engine.frozen = is_paused
                 condition_broadcast(&engine.room_condition)
                 mutex_unlock(&engine.commit_mutex)
 
     def tell(self, int fd):
-        """Writes to this eventfd when there are new commits to send, once until rest() is called; -1: no more."""
+        """Sets the eventfd that is signalled when there are new commits to send, once per call of rest(); -1: none."""
         self.engine.quorum.wake_fd = fd
 
     def rest(self):
-        """To be called before looking for new commits."""
+        """Re-arms the eventfd; call it before looking for new commits."""
         store_u32(&self.engine.quorum.is_awake, 0)
 
     def begin(self, uint8_t prefix, pairs):
-        """Commits the pairs (value None: delete) of a keyspace and returns at once: their index, which counts when
-        `committed` has reached it and no cut came before. 0: there is no room now."""
+        """Starts a commit of the pairs (value None: delete) in a keyspace, and returns its index without waiting; 0 if
+        there is no room now. The commit has succeeded once `committed` reaches the index without an earlier cut."""
         cdef Engine engine = self.engine
         cdef uint64_t index = 0, end_lsn = 0
         cdef Payload payload
@@ -252,20 +253,20 @@ cdef class Replica:
     # ---------------------------------------------------------------- commits without a thread each
 
     def tell_outcomes(self, int fd, answer=None):
-        """Writes to this eventfd when settled() has something to give, or calls `answer` if it is little, from any
-        thread; -1: no more."""
+        """Sets the eventfd that is signalled when settled() has outcomes; -1: none. If there are only a few outcomes,
+        `answer` is called instead, from any thread."""
         self.answer_fd, self.answer_few = fd, answer
 
     def expect(self, begun):
-        """((index, end), anything) of commits that TransactionCore.begin_commit() has begun, in the order of their
-        indexes, and from one thread: settled() gives back `anything` when a majority has them."""
+        """Registers ((index, end), token) for commits that TransactionCore.begin_commit() has begun, in index order and
+        from one thread. settled() returns each token once its commit has an outcome."""
         cdef Engine engine = self.engine
-        cdef uint64_t until = monotonic_ns() + engine.quorum.patience_ms * 1000000
+        cdef uint64_t until = monotonic_ns() + engine.quorum.timeout_ms * 1000000
         cdef uint32_t count = 0
-        for (index, _), what in begun:
-            self.expected.append((index, until, what))
+        for (index, _), token in begun:
+            self.expected.append((index, until, token))
             count += 1
-        sub_u32(&engine.finishing, count)                   # a cut has waited until they stand here
+        sub_u32(&engine.finishing, count)                   # a cut waits until they are registered
         if self.has_ended:
             self.settle(0, ALL, COMMIT_UNKNOWN)
         else:
@@ -274,8 +275,8 @@ cdef class Replica:
             notify(engine.quorum.wake_fd)
 
     cdef void settle(self, uint64_t after, uint64_t until, int outcome) except *:
-        """Those whose index is in (after, until]."""
-        cdef Py_ssize_t known = len(self.outcomes)
+        """Records the outcome of the expected commits whose index is in (after, until]."""
+        cdef Py_ssize_t count_before = len(self.outcomes)
         cdef object error = error_of(outcome) if outcome and self.expected else None
         if after == 0:
             while self.expected and self.expected[0][0] <= until:
@@ -283,20 +284,20 @@ cdef class Replica:
         else:
             while self.expected and self.expected[len(self.expected) - 1][0] > after:
                 self.outcomes.append((self.expected.pop()[2], error))
-        if len(self.outcomes) == known:
+        if len(self.outcomes) == count_before:
             return
-        if self.answer_few is not None and len(self.outcomes) <= FEW:
+        if self.answer_few is not None and len(self.outcomes) <= FEW_OUTCOMES:
             self.answer_few()
         else:
             notify(self.answer_fd)
 
     def expire(self):
-        """Who has waited for too long for a majority is told that the outcome is unknown. To be called now and then."""
+        """Reports an unknown outcome for a commit that has waited too long for a majority. Call it periodically."""
         if self.expected and self.expected[0][1] < monotonic_ns():
             self.settle(0, self.expected[0][0], COMMIT_UNKNOWN)
 
     def settled(self):
-        """(what expect() was given, None or the error that has become of the commit), each once."""
+        """(token from expect(), None or the commit's error) for each new outcome."""
         outcomes, self.outcomes = self.outcomes, []
         return outcomes
 
@@ -322,8 +323,8 @@ cdef class Replica:
         self.marks.append((index, before, mark))
 
     def append(self, bytes data not None, uint64_t after):
-        """Appends entries that read() returned elsewhere, those up to `after` left out. False: tables come too slowly,
-        and nothing was appended."""
+        """Appends entries that read() returned on another node, skipping those up to `after`. False: flushes lag too
+        far, and nothing was appended."""
         cdef Engine engine = self.engine
         cdef const char *p = data
         cdef const char *end = p + len(data)
@@ -337,16 +338,17 @@ cdef class Replica:
         local.data, local.size, local.capacity = NULL, 0, 0
         with nogil:
             turn = engine.begin_values()
-            while p != end and status == 0:                 # all are checked and made this node's own before any is
-                p = entry_get(p, end, &index, &payload, &size)                   # appended
+            # Check and localise all entries before appending any.
+            while p != end and status == 0:
+                p = entry_get(p, end, &index, &payload, &size)
                 if p == NULL or index & 1 or (index > after and index <= previous):
-                    status = fail(INVALID, "what another node sent does not follow the last entry", NULL,
+                    status = fail(INVALID, "entries from another node do not follow the last entry", NULL,
                                   <uint64_t> NO_OFFSET)
                 elif index > after:
                     previous = index
                     status = entry_localise(engine, index, payload, size, &local, &has_values)
             if status == 0 and has_values:
-                status = value_log_sync(engine.values)      # before the log may say so
+                status = value_log_sync(engine.values)      # before the log points to them
             if status == 0:
                 mutex_lock(&engine.commit_mutex)
                 status = replica_check(engine)
@@ -365,36 +367,36 @@ cdef class Replica:
         if status == BUSY:
             return False
         if status < 0:
-            if at:                                          # it went wrong in the middle, though there was room
+            if at:                                          # it failed halfway, although there was room
                 store_u32(&engine.failed, 1)
             raise_status(status)
         return True
 
     def cut(self, uint64_t after):
-        """Takes back all entries after this one, which never were committed."""
+        """Removes all entries after this one; they must be uncommitted."""
         cdef Engine engine = self.engine
-        cdef uint64_t last_mark = self.start, taken_back = 0
+        cdef uint64_t last_mark = self.start, removed_bytes = 0
         cdef int status = 0
         if after < load_u64(&engine.visible_ts):
-            raise_status(fail(INVALID, "what is committed cannot be taken back", NULL, <uint64_t> NO_OFFSET))
+            raise_status(fail(INVALID, "committed entries cannot be removed", NULL, <uint64_t> NO_OFFSET))
         marks = list(self.marks)
-        kept = [mark for mark in marks if mark[0] <= after]
-        if kept:
-            last_mark = kept[len(kept) - 1][0]
+        remaining = [mark for mark in marks if mark[0] <= after]
+        if remaining:
+            last_mark = remaining[len(remaining) - 1][0]
         self.readers.clear()
         with nogil:
-            status = replica_cut(engine, after, last_mark, &taken_back)
+            status = replica_cut(engine, after, last_mark, &removed_bytes)
         if status < 0:
             raise_status(status)
-        if len(kept) < len(marks):
-            del self.marks[len(kept) - len(marks):]         # from the end: forget() may take some from the beginning
-        self.taken_back += taken_back + CUT_BYTES
-        self.settle(after, ALL, NOT_LEADER)                 # nothing of it is left: whoever leads may do it again
+        if len(remaining) < len(marks):
+            del self.marks[len(remaining) - len(marks):]    # from the end: forget() may remove some at the start
+        self.removed_bytes += removed_bytes + CUT_BYTES
+        self.settle(after, ALL, NOT_LEADER)                 # no trace is left, so the new leader may retry them
 
     # ---------------------------------------------------------------- both
 
     cdef _Reader _reader_at(self, uint64_t after):
-        """One that goes on there, or a new one."""
+        """The reader that continues after this entry, or a new one."""
         cdef _Reader reader
         for reader in self.readers:
             if reader.after == after or (reader.has_record and reader.cursor.record.commit_ts == after):
@@ -406,8 +408,8 @@ cdef class Replica:
         return reader
 
     def read(self, uint64_t after, uint64_t until, size_t bytes_max):
-        """Entries in (after, until], marks left out, and the index of the last of them: as many as bytes_max allows,
-        but at least one. None: they are gone from the log, or a value of theirs is."""
+        """The entries in (after, until] without marks, and the index of the last one: as many as fit bytes_max, but at
+        least one. None: they, or one of their values, are no longer available."""
         cdef Engine engine = self.engine
         cdef uint64_t last = after
         cdef bint is_gone = False
@@ -457,7 +459,7 @@ cdef class Replica:
             buffer_free(&out)
 
     def kept_segment(self, uint64_t segment, uint64_t bytes_kept):
-        """`segment`, or one before it: about so many bytes of the log stay for nodes that are behind."""
+        """`segment`, or an earlier one, so that about `bytes_kept` of the log remain for nodes that lag."""
         cdef uint64_t count = bytes_kept // self.engine.log_segment_bytes
         cdef uint64_t current = log_current_segment(self.engine.log)
         return min(segment, current - count if count < current else 0)
@@ -481,23 +483,25 @@ cdef class Replica:
         return max(index, self.start)
 
     def forget(self, uint64_t index):
-        """The log is about to lose its entries up to this one; the manifest remembers the mark they stand behind."""
+        """Notes that the log is about to lose its entries up to this one; the manifest records their last mark."""
         self.start = index
         del self.marks[:len([mark for mark in self.marks if mark[0] <= index])]
 
     def lease(self, double until_s):
-        """Consensus says: until then, by time.monotonic(), nobody else leads, and all that was committed is here."""
+        """Sets the lease: until then, by time.monotonic(), no other node leads and this node has all committed
+        entries."""
         store_u64(&self.lease_until_ns, <uint64_t> (max(until_s, 0.0) * 1e9))
 
     def strict_ts(self):
-        """A timestamp no committed entry is newer than, at a moment after this call began: what is read now and here
-        is up to date. 0: consensus must be asked."""
+        """The newest committed timestamp at some moment during this call, so that a local read at it is up to date. 0:
+        the lease has expired, and consensus must be asked."""
         cdef uint64_t ts = load_u64(&self.engine.visible_ts)
-        full_fence()                                        # first the timestamp, then the time: a thread may stand
-        return ts if monotonic_ns() < load_u64(&self.lease_until_ns) else 0      # still for long in between
+        # Read the timestamp before the clock: the thread may be suspended for long in between.
+        full_fence()
+        return ts if monotonic_ns() < load_u64(&self.lease_until_ns) else 0
 
     def wait(self, uint64_t index, uint64_t timeout_ms):
-        """Waits until all entries up to this one are visible here; False: the time is up."""
+        """Waits until all entries up to this one are visible here; False on timeout."""
         cdef Engine engine = self.engine
         cdef uint64_t deadline = monotonic_ns() + timeout_ms * 1000000
         cdef uint64_t now = 0
@@ -506,7 +510,7 @@ cdef class Replica:
         if load_u64(&engine.visible_ts) >= index:
             return True
         with nogil:
-            add_u32(&engine.watchers, 1)                    # commits wake it
+            add_u32(&engine.watchers, 1)                    # so that commits wake this thread
             mutex_lock(&engine.work_mutex)
             while load_u64(&engine.visible_ts) < index and now < deadline and status == 0:
                 condition_wait_ms(&engine.work_condition, &engine.work_mutex, WAIT_MS)
@@ -520,22 +524,23 @@ cdef class Replica:
 
     @property
     def cuts(self):
-        """How often the log was cut: who reads it from elsewhere may have met the old end."""
+        """How often the log was cut; a reader that sees this change may have read entries that are gone."""
         return load_u32(&self.engine.log.cuts)
 
     def end(self):
-        """For close(), before the log goes: who still waits for a majority is told that the outcome is unknown."""
+        """Reports an unknown outcome to all commits that wait for a majority. close() calls it before closing the
+        log."""
         self.follow()
         if not self.has_ended:
             self.end_at_end, self.durable_at_end = log_end_lsn(self.engine.log), log_durable_lsn(self.engine.log)
             self.has_ended = True
-        self.engine.quorum.patience_ms = 0
+        self.engine.quorum.timeout_ms = 0
         with nogil:
             quorum_settle(self.engine.quorum, 0, ALL, COMMIT_UNKNOWN)
         self.settle(0, ALL, COMMIT_UNKNOWN)
 
     def commit(self, uint64_t index):
-        """A majority has all entries up to this one: they are visible, and who waits for them is answered."""
+        """Notes that a majority has all entries up to this one: makes them visible and wakes their waiters."""
         cdef Engine engine = self.engine
         cdef uint64_t ts = index & ~<uint64_t> 1
         cdef uint64_t withheld

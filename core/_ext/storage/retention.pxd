@@ -18,19 +18,19 @@ cdef class Retention:
     cdef uint64_t *snapshots         # ascending
     cdef size_t snapshot_count
     cdef uint64_t horizon
-    cdef uint64_t floor_ts           # every reader stands here or later
+    cdef uint64_t floor_ts           # no reader is older than this
     cdef KeyRange *deeper            # ascending, disjoint
     cdef size_t deeper_count
     cdef RangeTombstone *tombstones  # by start
     cdef size_t tombstone_count
-    cdef list keep_alive             # whose bytes are borrowed above
+    cdef list keep_alive             # Python objects whose bytes are borrowed above
 
     # the current key
-    cdef bint bottommost             # nothing older can be deeper
-    cdef uint64_t newer_ts           # of the version met before; INFINITE_TS at the newest
+    cdef bint bottommost             # no deeper level can have an older version
+    cdef uint64_t newer_ts           # of the previous version; INFINITE_TS at the newest
     cdef size_t deeper_at            # first deeper range that does not end before the key
     cdef size_t tombstone_at         # first tombstone that starts after the key
-    cdef RangeTombstone **covering   # [tombstone_count]; the first `covering_count` are over the key
+    cdef RangeTombstone **covering   # [tombstone_count]; the first `covering_count` cover the key
     cdef size_t covering_count
 
     cdef int set_tombstones(self, list tombstones) except -1
@@ -38,7 +38,7 @@ cdef class Retention:
     cdef void begin_key(self, const char *key, size_t key_size) noexcept nogil
     # Versions of a key must come newest first.
     cdef bint needs_version(self, uint64_t ts) noexcept nogil
-    # Whether a reader stands in [ts, newer_ts).
+    # Whether a reader's timestamp is in [ts, newer_ts).
     cdef bint has_reader(self, uint64_t ts, uint64_t newer_ts) noexcept nogil
     # For a tombstone or a piece of one.
     cdef bint needs_tombstone(self, const RangeTombstone *tombstone) noexcept nogil

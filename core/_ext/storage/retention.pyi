@@ -11,8 +11,9 @@ class Retention:
     def __init__(self, snapshots: Iterable[int], horizon: int, deeper: Iterable[tuple[bytes, bytes]] = (),
                  tombstones: Iterable[_Tombstone] = ()) -> None: ...
     def needed_tombstones(self, tombstones: Iterable[_Tombstone]) -> list[_Tombstone]:
-        """By start, without those that a newer one over the same range replaces for every reader."""
+        """The tombstones sorted by start, except those that a newer one over the same range replaces for every
+        reader."""
 
 def joined_tombstones(tombstones: Iterable[_Tombstone], start: bytes | None = None,
                       stop: bytes | None = None) -> list[_Tombstone]:
-    """Tombstones clipped to [start, stop), with the pieces that earlier cuts made of one joined again."""
+    """Clips tombstones to [start, stop), and rejoins the pieces that earlier compactions cut apart."""

@@ -1,24 +1,23 @@
-"""What a compaction must keep, and what nobody may read any more.
+"""Decides which versions a compaction must keep, and which no reader can see any more.
 
-Readers stand at the open snapshots S and at any timestamp from the horizon H on (AS OF reaches back
-that far). Of each key a version is needed when one of them sees it, that is, when a reader's timestamp
-falls between it and the next newer version:
+Readers use the open snapshots S and any timestamp from the horizon H on (AS OF reaches back that far). A version of a
+key is needed if one of them sees it, that is, if a reader's timestamp falls between it and the next newer version:
 
     time          10        20        30        40        50
     versions      v1        v2        v3        v4        v5
     readers                      S=27           H=42 ------------------>
                   [ gone   )[ stays  )[ gone   )[ stays  )[ stays ......
 
-A range tombstone over the key counts as a newer version of it: what is older than the tombstone has
-ended there. Four things shrink further, the first three where no deeper level has a table over the key
-("bottommost", so that nothing older can be below):
+A range tombstone over a key counts as a newer version of it, and ends all older versions. Four more rules save space.
+The first three apply only where no deeper level has a table over the key ("bottommost"), so that no older version can
+be below:
 
-    a delete            goes when it is not newer than H and no older version of the key stays
-    a range tombstone   goes when it is not newer than `floor` = min(H, all of S): of what it hides, all goes
-    the only version    not newer than `floor`, its timestamp becomes 0: no reader can tell, since all
-                        stand at `floor` or later, and a block of zeros stores no timestamps at all.
-                        Not under a tombstone that stays, which would then seem newer than the version.
-    equal tombstones    of two over the same range the older goes when no reader stands between them
+    a delete            is dropped if it is not newer than H and no older version of the key stays
+    a range tombstone   is dropped, with all that it hides, if it is not newer than `floor` = min(H, all of S)
+    the only version    gets timestamp 0 if it is not newer than `floor`. No reader can tell, since all are at
+                        `floor` or later, and a block of zeros stores no timestamps at all. This excludes
+                        versions under a tombstone that stays, which would then seem newer than the version.
+    equal tombstones    of two over the same range, the older is dropped if no reader is between them
 """
 cimport cython
 
@@ -80,7 +79,8 @@ cdef class Retention:
         return 0
 
     def needed_tombstones(self, tombstones):
-        """By start, without those that a newer one over the same range replaces for every reader."""
+        """The tombstones sorted by start, except those that a newer one over the same range replaces for every
+        reader."""
         cdef uint64_t newer_ts
         needed = []
         newest = {}
@@ -120,7 +120,7 @@ cdef class Retention:
     cdef void begin_key(self, const char *key, size_t key_size) noexcept nogil:
         cdef const KeyRange *deeper
         cdef RangeTombstone *tombstone
-        cdef size_t i, kept = 0
+        cdef size_t i, count = 0
         self.newer_ts = INFINITE_TS
         while self.deeper_at < self.deeper_count:
             deeper = &self.deeper[self.deeper_at]
@@ -139,9 +139,9 @@ cdef class Retention:
         for i in range(self.covering_count):
             tombstone = self.covering[i]
             if compare_keys(key, key_size, tombstone.stop, tombstone.stop_size) < 0:
-                self.covering[kept] = tombstone
-                kept += 1
-        self.covering_count = kept
+                self.covering[count] = tombstone
+                count += 1
+        self.covering_count = count
 
     cdef bint needs_version(self, uint64_t ts) noexcept nogil:
         cdef uint64_t end_ts = self.newer_ts
@@ -175,7 +175,7 @@ def _merged_ranges(ranges):
 
 
 def joined_tombstones(tombstones, bytes start=None, bytes stop=None):
-    """Tombstones clipped to [start, stop), with the pieces that earlier cuts made of one joined again."""
+    """Clips tombstones to [start, stop), and rejoins the pieces that earlier compactions cut apart."""
     clipped = [(ts, low if start is None else max(low, start), high if stop is None else min(high, stop))
                for low, high, ts in tombstones]
     joined = []

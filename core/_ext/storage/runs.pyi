@@ -1,1 +1,1 @@
-"""What a transaction has written beyond the memory it may take: sorted files."""
+"""Sorted files to which a transaction spills the writes that exceed its memory."""

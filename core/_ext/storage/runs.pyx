@@ -1,8 +1,8 @@
-"""What a transaction has written beyond the memory it may take: sorted files, read as tables of the database are.
+"""Sorted files to which a transaction spills the writes that exceed its memory. They are read like tables.
 
-A run is written once, from a cursor in the order of keys, and never changed. Each key may have versions in several;
-that with the highest sequence number counts. Eight runs of one rank are merged into one of the next, so that ten
-gigabytes are a few dozen files, and each write is copied a few times at most.
+A run is written once, from a cursor in key order, and never changed. A key may have versions in several runs; the one
+with the highest sequence number wins. Eight runs of one rank are merged into one of the next, so that ten gigabytes are
+a few dozen files, and each write is copied a few times at most.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -31,8 +31,8 @@ cdef enum:
     RUN_READAHEAD_BYTES = 131072
     JOINED_RUNS = 8
 
-cdef uint64_t MOST_RUN_BYTES = <uint64_t> 1 << 30
-cdef uint64_t _made = 0                                      # atomic; by this process
+cdef uint64_t MAX_RUN_BYTES = <uint64_t> 1 << 30
+cdef uint64_t _run_count = 0                                 # atomic; runs created by this process
 
 ctypedef struct Name:
     uint64_t pid
@@ -54,18 +54,18 @@ cdef void runs_free(Runs *runs) noexcept nogil:
 
 
 cdef char *_new_path(const RunFolder *folder) noexcept nogil:
-    """As core/storage/file_names.py has it."""
+    """The name follows core/storage/file_names.py."""
     cdef size_t size = strlen(folder.path) + 32
     cdef char *path = <char *> malloc(size)
     cdef Name name
     if path != NULL:
-        name.pid, name.time, name.number = <uint64_t> getpid(), monotonic_ns(), add_u64(&_made, 1)
+        name.pid, name.time, name.number = <uint64_t> getpid(), monotonic_ns(), add_u64(&_run_count, 1)
         snprintf(path, size, "%s/0%011llu.run", folder.path,
                  <unsigned long long> (key_hash(<const char *> &name, sizeof(Name)) % <uint64_t> 100000000000))
     return path
 
 
-# Writes from where the source stands until it ends, or the file is as large as one may be. `moved`: as a move.
+# Writes from the source's position until its end, or until the file is full. `moved`: the result of its last move.
 cdef int _write_run(const RunFolder *folder, Cursor *source, int *moved, Run *run) noexcept nogil:
     cdef TableOptions options
     cdef TableWriter *writer = NULL
@@ -78,7 +78,7 @@ cdef int _write_run(const RunFolder *folder, Cursor *source, int *moved, Run *ru
     status = table_writer_open(folder.fs, path, &options, &writer)
     if status == OK:
         writer.is_temporary = True
-    while status >= 0 and moved[0] == 1 and table_writer_size(writer) < MOST_RUN_BYTES:
+    while status >= 0 and moved[0] == 1 and table_writer_size(writer) < MAX_RUN_BYTES:
         status = table_writer_add(writer, source.key, source.key_size, source.ts, source.kind, source.value,
                                   source.value_size)
         if status >= 0:
@@ -125,7 +125,7 @@ cdef int runs_add(Runs *runs, const RunFolder *folder, Cursor *source, uint32_t 
 cdef int runs_get(Runs *runs, const char *key, size_t key_size, uint64_t hash_value, uint64_t newest,
                   Found *out) noexcept nogil:
     cdef Table *table
-    cdef Found found
+    cdef Found version
     cdef uint64_t best = 0
     cdef size_t i = runs.count
     cdef uint32_t token
@@ -138,10 +138,10 @@ cdef int runs_get(Runs *runs, const char *key, size_t key_size, uint64_t hash_va
                 or compare_keys(key, key_size, table.largest, table.largest_size) > 0):
             continue
         token = guard_enter(table.owner.guard)
-        status = table_get(table, key, key_size, hash_value, newest, True, &found)
-        if status == 1 and found.ts > best:
-            best, out[0] = found.ts, found
-            status = hold(&runs.value, found.value, found.value_size)
+        status = table_get(table, key, key_size, hash_value, newest, True, &version)
+        if status == 1 and version.ts > best:
+            best, out[0] = version.ts, version
+            status = hold(&runs.value, version.value, version.value_size)
             out.value = runs.value.data
         guard_exit(table.owner.guard, token)
         if status < 0:
@@ -168,14 +168,14 @@ cdef int runs_cursor(const Runs *runs, Cursor *memory, Cursor **out) noexcept no
 # ---- fewer runs
 
 cdef void runs_rollback(Runs *runs, uint64_t mark) noexcept nogil:
-    cdef size_t i, kept = 0
+    cdef size_t i, count = 0
     for i in range(runs.count):
         if runs.runs[i].first > mark:
             table_release(runs.runs[i].table)
         else:
-            runs.runs[kept] = runs.runs[i]
-            kept += 1
-    runs.count = kept
+            runs.runs[count] = runs.runs[i]
+            count += 1
+    runs.count = count
 
 
 cdef int runs_join(Runs *runs, const RunFolder *folder) noexcept nogil:
@@ -195,7 +195,7 @@ cdef int runs_join(Runs *runs, const RunFolder *folder) noexcept nogil:
     status = runs_cursor(&tail, NULL, &source)
     if status < 0:
         return status
-    status = runs_add(runs, folder, source, rank + 1)        # behind them; it may move the array
+    status = runs_add(runs, folder, source, rank + 1)        # appends the result; may move the array
     source.free(source)
     if status < 0:
         return status

@@ -3,7 +3,7 @@
     run      entries --in parts, as operations without values--> Engine.check_writes
     memory   payload -------------------------------------------> the same
 
-At "read committed" the writes are claimed first, by ranges, and checked then: who commits in between is noticed.
+At "read committed" the writes are claimed first, by ranges, and then checked, so no commit in between is missed.
 """
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
@@ -20,7 +20,7 @@ from .runs cimport Run
 from .status cimport NO_MEMORY, NO_OFFSET, fail
 from .table_cursor cimport tables_cursor
 from .table_format cimport Buffer, buffer_free, buffer_reserve
-from .write_set cimport WRITE_SET_AREA_BYTES, WriteSet, undone_place, write_set_payload
+from .write_set cimport WRITE_SET_AREA_BYTES, WriteSet, undone_interval, write_set_payload
 
 cdef enum:
     PART_BYTES = 65536
@@ -42,7 +42,7 @@ cdef int _add(Buffer *out, int kind, const char *key, size_t key_size, const cha
 
 cdef int _check_part(Engine engine, Validation *validation, Buffer *part) noexcept nogil:
     cdef int status = engine.check_writes(validation, part.data, part.size)
-    validation.reads = NULL                                 # they are checked once
+    validation.reads = NULL                                 # reads are checked only once
     part.size = 0
     return status
 
@@ -55,7 +55,7 @@ cdef int _check_run(Engine engine, const WriteSet *writes, Run *run, uint64_t ma
         return fail(NO_MEMORY, "validation", NULL, <uint64_t> NO_OFFSET)
     moved = source.seek_first(source)
     while moved == 1 and status == 0:
-        if source.ts > mark and undone_place(writes.undone, writes.undone_count, source.ts) == 0:
+        if source.ts > mark and undone_interval(writes.undone, writes.undone_count, source.ts) == 0:
             status = _add(part, KIND_DELETE, source.key, source.key_size, NULL, 0)
             if status == 0 and part.size >= <size_t> PART_BYTES:
                 status = _check_part(engine, validation, part)
@@ -111,7 +111,7 @@ cdef int _add_ranges(Run *run, Buffer *out) noexcept nogil:
         if status == 0:
             status = hold(&next_area, first.data, size)
         while status == 0 and size and next_area.data[size - 1] == <char> 0xFF:
-            size -= 1                                       # the next one is shorter
+            size -= 1                                       # carry: the next prefix is shorter
         if status == 0 and size:
             next_area.data[size - 1] += 1
             moved = source.seek_before(source, next_area.data, size)

@@ -7,7 +7,7 @@ from libc.stdint cimport uint64_t
 cdef enum Status:
     OK = 0
     NO_MEMORY = -1
-    IO_ERROR = -2            # the operating system said no; errno in the detail
+    IO_ERROR = -2            # a system call failed; errno in the detail
     NO_SPACE = -3            # ENOSPC or EDQUOT
     CORRUPTION = -4          # a checksum, length or structure is wrong; path and offset in the detail
     CLOSED = -5
@@ -15,7 +15,7 @@ cdef enum Status:
     FORKED = -7              # used in a child process
     CONFLICT = -8            # a transaction must be retried
     TOO_LARGE = -9           # over a named limit
-    NOT_FOUND = -10          # a file that should be there
+    NOT_FOUND = -10          # a required file is missing
     FAILED = -11             # writing stopped after an error that may have lost data (fsync)
     INVALID = -12            # an argument makes no sense
     NEWER_FORMAT = -13

@@ -52,7 +52,7 @@ cdef int fail_errno(int errno_value, const char *message, const char *path) noex
 cdef int raise_status(int status) except -1:
     cdef ErrorDetail *detail = error_detail()
     cdef object error_class = _exceptions.get(status, RuntimeError)
-    if detail.status != status:         # a bare code without detail: say only what the class says
+    if detail.status != status:         # no detail was recorded: use the class's default message
         raise error_class()
     message = (<bytes> detail.message).decode("utf-8", "replace")
     path = (<bytes> detail.path).decode("utf-8", "replace") or None

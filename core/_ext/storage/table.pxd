@@ -24,7 +24,7 @@ from .platform cimport add_u64, mutex_t
 from .table_format cimport TableFooter
 
 cdef struct TableReader:
-    # what a point read needs, in one cache line
+    # the fields of a point read, in one cache line
     uint32_t *buckets                # [bucket_count * 16], 64-byte aligned
     Frame **frames                   # [block_count + index_block_count] cached blocks, NULL where not cached
     uint32_t bucket_count
@@ -72,8 +72,8 @@ cdef struct Table:
     uint32_t tombstone_count
     Table *next_open                 # ring links, guarded by owner.mutex
     Table *previous_open
-    bint delete_on_free              # set when the table left the tree: unlink the file at the last release
-    uint64_t base_ts                 # constant; what the file's timestamps count from: 0, or the commit of an ingest
+    bint delete_on_free              # the table has left the tree: the last release unlinks the file
+    uint64_t base_ts                 # constant; added to the file's timestamps: 0, or the commit of an ingest
 
 cdef TableCache *table_cache_new(Cache *cache, Guard *guard, FileSystemHandle *fs, uint32_t limit) noexcept nogil
 cdef void table_cache_free(TableCache *tables) noexcept nogil
@@ -86,10 +86,10 @@ cdef void table_release(Table *table) noexcept nogil
 # `may_block` is false. Range tombstones are not looked at.
 cdef int table_get(Table *table, const char *key, size_t key_size, uint64_t hash_value, uint64_t snapshot,
                    bint may_block, Found *out) noexcept nogil
-# Brings the bucket of `hash_value` towards the processor's cache, if the reader is open.
+# Prefetches the bucket of `hash_value`, if the reader is open.
 cdef void table_prefetch(Table *table, uint64_t hash_value) noexcept nogil
-# The next two steps, for reads of many keys at once: the pointer to the frame of the key's block, then
-# (`frame_is_near`) the frame's head. Call for all keys of a group before taking the next step. Inside the guard.
+# The next two prefetch steps, for reads of many keys: first the pointer to the frame of the key's block, then
+# (`frame_is_near`) the frame's header. Finish each step for all keys of a group before the next. Inside the guard.
 cdef void table_prefetch_entry(Table *table, uint64_t hash_value, bint frame_is_near) noexcept nogil
 # A table of the tree, one reference; copies its arguments and loads its tombstones (the only case in
 # which it reads the file). `tables` must outlive it and the guard's deferred frees after its last release.
@@ -112,7 +112,7 @@ cdef class TableHandle:
 cdef class TableCacheHandle:
     cdef TableCache *tables
     cdef object _owner               # keeps cache, guard and file system alive
-    cdef bint _owns_tables           # made by create(): tables, cache and guard are this object's own
+    cdef bint _owns_tables           # made by create(): this object owns tables, cache and guard
     # Borrows `tables`; `owner` keeps it, its cache, guard and file system alive.
     @staticmethod
     cdef TableCacheHandle wrap(TableCache *tables, object owner)

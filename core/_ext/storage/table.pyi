@@ -31,7 +31,7 @@ class TableHandle:
     def tombstones(self) -> list[tuple[bytes, bytes, int]]:
         """The range tombstones, as (start, stop, ts) tuples."""
     def delete_when_unused(self) -> None:
-        """Remove the file once the last reader is through with it."""
+        """Remove the file once its last reader has finished."""
     def is_shared(self) -> bool:
         """Whether anyone else (a view that a reader holds) still refers to the table."""
     def get(self, key: bytes, snapshot: int = ..., cached_only: bool = False) -> tuple[int, int, bytes] | None:

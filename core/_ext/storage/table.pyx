@@ -1,19 +1,19 @@
 """Sorted tables of the tree: point reads, and a bound on how many files are open.
 
-A Table is small and always there; its TableReader (file, block offsets, fingerprints, slots of cached
-blocks) comes with the first read and may be taken away again. table.pxd draws both.
+A Table is small and always in memory. Its TableReader (file, block offsets, fingerprints, slots of cached blocks) is
+opened by the first read and may be evicted. table.pxd has a diagram of both.
 
 Point read, all memory already in the cache:
 
     bucket of the hash --16 slots at once--> slots whose fingerprint matches (usually one or none)
        --> frames[block] --> entry [index] --> is its key the one we look for?
 
-No lock, no search. Of an absent key the bucket alone says "no", but for about one in 150 at 11
-fingerprint bits. Every version of a key but the newest is found by walking on from the newest.
+The read needs no lock and no search. The bucket alone rules out an absent key, except for about one in 150 at 11
+fingerprint bits. Older versions of a key are found by walking on from the newest.
 
-Who may free what. Readers of `table.reader` and of `frames` are inside the read guard. A reader is
-taken from its table by a store of NULL, and released through the guard; a table whose last reference
-went is destroyed through the guard as well, because somebody inside may be about to open it.
+Threads use `table.reader` and `frames` inside the read guard. A reader is detached from its table by storing NULL, and
+released through the guard. A table without references is destroyed through the guard as well, because a thread inside
+may be about to open it.
 
 Locks: `tables.mutex` guards the ring of open tables and every store to `table.reader`. It is never held
 across file operations (they may need the GIL) nor while the cache's or the guard's lock is taken.
@@ -77,7 +77,7 @@ cdef void _link(Table *table) noexcept nogil:
     tables.open_count += 1
 
 
-# Closes the table as far as the ring is concerned; its reader is the caller's now.
+# Removes the table from the ring of open tables, and hands its reader to the caller.
 cdef TableReader *_unlink(Table *table) noexcept nogil:
     cdef TableCache *tables = table.owner
     cdef TableReader *reader = table.reader
@@ -154,7 +154,7 @@ cdef int _load_tombstones(Table *table, uint32_t expected) noexcept nogil:
         return status
     status = reader_load_tombstones(reader, &table.tombstones, &table.tombstone_count)
     if status >= 0 and table.tombstone_count != expected:
-        status = fail(CORRUPTION, "the table has not the range tombstones that the manifest counts", table.path,
+        status = fail(CORRUPTION, "the table's number of range tombstones differs from the manifest", table.path,
                       reader.footer.tombstones_offset)
     reader_release(reader)
     return status
@@ -201,7 +201,7 @@ cdef Table *table_retain(Table *table) noexcept nogil:
     return table
 
 
-# Nobody is inside the guard any more who could have found the table.
+# Runs once no thread in the guard can have found the table.
 cdef void _destroy(void *argument) noexcept nogil:
     cdef Table *table = <Table *> argument
     cdef TableReader *reader = NULL
@@ -233,7 +233,7 @@ cdef int _damaged(const Table *table, const char *message) noexcept nogil:
     return fail(CORRUPTION, message, table.path, <uint64_t> NO_OFFSET)
 
 
-# A block that is not cached. The frame stays valid until the caller leaves the guard.
+# Loads a block that is not cached. The frame stays valid until the caller leaves the guard.
 cdef int _load_block(Table *table, TableReader *reader, uint32_t number, bint may_block, Frame **out) noexcept nogil:
     cdef Frame *frame = NULL
     cdef int status
@@ -256,7 +256,7 @@ cdef inline bint _is_key(const char *block, uint32_t index, const char *key, siz
     cdef size_t prefix_size = block_prefix_size(block)
     cdef uint32_t descriptor = block_descriptors(block)[index]
     cdef const char *suffix = block + (<const BlockHeader *> block).payload_offset + (descriptor & 0xFFFF)
-    # the suffix first: it is what tells keys of one block apart
+    # the suffix first: it distinguishes the keys of one block
     return (prefix_size + (descriptor >> 18) == key_size
             and equal_bytes(suffix, key + prefix_size, descriptor >> 18)
             and equal_bytes(block_prefix(block), key, prefix_size))
@@ -306,7 +306,7 @@ cdef int table_get(Table *table, const char *key, size_t key_size, uint64_t hash
     cdef TableReader *reader = <TableReader *> load_ptr(<void **> &table.reader)
     cdef Frame *frame
     cdef const uint32_t *slots
-    cdef uint32_t bucket, remaining, matches, locator, locator_mask, want, number, index
+    cdef uint32_t bucket, remaining, matches, locator, locator_mask, fingerprint, number, index
     cdef int status
     cdef bint loaded
     if snapshot < table.min_ts:
@@ -318,12 +318,12 @@ cdef int table_get(Table *table, const char *key, size_t key_size, uint64_t hash
     if table.touched == 0:
         set_relaxed_u32(&table.touched, 1)
     locator_mask = (<uint32_t> 1 << reader.locator_bits) - 1
-    want = fingerprint_of(hash_value, reader.locator_bits)
+    fingerprint = fingerprint_of(hash_value, reader.locator_bits)
     bucket = home_bucket(hash_value, reader.bucket_count)
     remaining = reader.bucket_count
     while remaining:
         slots = reader.buckets + <size_t> bucket * BUCKET_SLOTS
-        matches = match16_u32(slots, ~locator_mask, want)
+        matches = match16_u32(slots, ~locator_mask, fingerprint)
         while matches:
             locator = slots[lowest_bit(matches)] & locator_mask
             matches &= matches - 1
@@ -337,7 +337,7 @@ cdef int table_get(Table *table, const char *key, size_t key_size, uint64_t hash
                 status = _load_block(table, reader, number, may_block, &frame)
                 if status < 0:
                     return status
-            prefetch(frame.data + 64)    # descriptors: in flight while the header is
+            prefetch(frame.data + 64)    # fetch the descriptors in parallel with the header
             prefetch(frame.data + 128)
             frame_touch(frame)
             if index >= (<BlockHeader *> frame.data).entry_count:
@@ -386,7 +386,7 @@ cdef void table_prefetch_entry(Table *table, uint64_t hash_value, bint frame_is_
         prefetch(frame.data + 4 * <size_t> index + 48)       # about where its descriptor is
 
 
-# ---- Python face
+# ---- Python interface
 
 @cython.final
 @cython.no_gc_clear
@@ -430,7 +430,7 @@ cdef class TableCacheHandle:
         cdef Cache *cache
         if self._owns_tables:
             guard, cache = self.tables.guard, self.tables.cache
-            guard_free(guard)            # destroys the last tables, which still need what follows
+            guard_free(guard)            # destroys the last tables, which need the caches below
             table_cache_free(self.tables)
             cache_free(cache)
 
@@ -498,7 +498,7 @@ cdef class TableHandle:
                  self.table.tombstones[i].ts) for i in range(self.table.tombstone_count)]
 
     def delete_when_unused(self):
-        """Remove the file once the last reader is through with it."""
+        """Remove the file once its last reader has finished."""
         self.table.delete_on_free = True
 
     def is_shared(self):
@@ -508,9 +508,9 @@ cdef class TableHandle:
     def get(self, bytes key not None, uint64_t snapshot=UINT64_MAX, bint cached_only=False):
         """The newest version with ts <= `snapshot` as (ts, kind, value), or None.
 
-        With `cached_only`, BlockingIOError tells that the answer takes a read from disk.
+        With `cached_only`, raises BlockingIOError if the answer needs a disk read.
         """
-        cdef Found found
+        cdef Found version
         cdef const char *key_at = PyBytes_AsString(key)
         cdef size_t key_size = len(key)
         cdef Guard *guard = self.table.owner.guard
@@ -519,7 +519,7 @@ cdef class TableHandle:
         with nogil:
             token = guard_enter(guard)
             status = table_get(self.table, key_at, key_size, key_hash(key_at, key_size), snapshot, not cached_only,
-                               &found)
+                               &version)
         try:
             if status == BUSY:
                 raise BlockingIOError("the block is not cached")
@@ -527,11 +527,11 @@ cdef class TableHandle:
                 raise_status(status)
             if status == 0:
                 return None
-            return found.ts, found.kind, PyBytes_FromStringAndSize(found.value, found.value_size)
+            return version.ts, version.kind, PyBytes_FromStringAndSize(version.value, version.value_size)
         finally:
             guard_exit(guard, token)
 
     def scan(self, bytes start=None, bint reverse=False):
         """All versions as (key, ts, kind, value), from the first key >= `start` on, or backwards from the last < it."""
-        from phantomdb.core._ext.storage.table_cursor import TableScan    # it stands above this module
+        from phantomdb.core._ext.storage.table_cursor import TableScan    # a higher layer
         return TableScan([self]).run(start, reverse)

@@ -15,7 +15,7 @@ class TableFile:
         """Where the file is."""
     @property
     def properties(self) -> dict[str, Any]:
-        """What the writer recorded about the table; same names as its summary."""
+        """The properties that the writer recorded, under the same names as in its summary."""
     @property
     def block_count(self) -> int:
         """How many data blocks there are."""

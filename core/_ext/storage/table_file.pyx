@@ -1,8 +1,7 @@
-"""One table file looked at on its own: for `verify`, `inspect` and repair, no database needed.
+"""Reads one table file without a database: for `verify`, `inspect` and repair.
 
-verify() reads every byte. Gaps between the pieces of a table cannot exist (the reader sees to that when
-it opens), so checking each piece's CRC covers the file. Beyond that it checks what no CRC can: that the
-pieces agree with each other.
+verify() reads every byte. The reader ensures on opening that there are no gaps between the pieces of a table, so
+checking each piece's CRC covers the file. verify() also checks what no CRC can: that the pieces agree with each other.
 
     data blocks   in order within and across blocks; counts, timestamps and bounds as the properties say
     index         block i is found under a separator in [last key of i, first key of i+1], in its
@@ -31,10 +30,10 @@ from .table_reader cimport (reader_load_tombstones, reader_open, reader_properti
 from .values cimport VALUE_POINTER_BYTES, VALUE_RECORD_HEADER_BYTES, ValuePointer
 
 
-cdef struct Check:                   # what verify() knows so far
+cdef struct Check:                   # the state of verify()
     TableReader *reader
-    Buffer key                       # of the entry looked at
-    Buffer last_key                  # of the entry before
+    Buffer key                       # of the current entry
+    Buffer last_key                  # of the previous entry
     uint64_t last_ts
     uint64_t entry_count
     uint64_t key_count
@@ -51,7 +50,7 @@ cdef struct Check:                   # what verify() knows so far
     Buffer separator
 
 
-cdef int _wrong(const Check *check, const char *message, uint64_t offset) noexcept nogil:
+cdef int _damaged(const Check *check, const char *message, uint64_t offset) noexcept nogil:
     return fail(CORRUPTION, message, check.reader.file.path, offset)
 
 
@@ -67,7 +66,7 @@ cdef int _compare_cut(const Buffer *a, const Buffer *b, size_t limit) noexcept n
 
 # ---- index
 
-# The last separator of the partition just walked must be what the top index has for it.
+# Checks that the top index has the last separator of the partition just walked.
 cdef int _check_top(Check *check) noexcept nogil:
     cdef TableReader *reader = check.reader
     cdef Buffer top
@@ -78,7 +77,7 @@ cdef int _check_top(Check *check) noexcept nogil:
     status = _set_key(&top, reader.top_index, &entry)
     if status >= 0 and (entry.value_size != 4 or get_u32(entry.value) != check.partition_number - 1
                         or _compare_cut(&top, &check.separator, reader.footer.top_key_limit) != 0):
-        status = _wrong(check, "the top index does not agree with its partitions", reader.footer.top_index_offset)
+        status = _damaged(check, "the top index does not agree with its partitions", reader.footer.top_index_offset)
     buffer_free(&top)
     return status
 
@@ -103,7 +102,7 @@ cdef int _next_separator(Check *check, uint32_t *number) noexcept nogil:
         check.separator_index = 0
     block_entry(check.partition.data, check.separator_index, &entry)
     if entry.value_size != 4:
-        return _wrong(check, "an index entry has no block number", reader.offsets[reader.block_count])
+        return _damaged(check, "an index entry has no block number", reader.offsets[reader.block_count])
     number[0] = get_u32(entry.value)
     check.separator_index += 1
     status = _set_key(&check.separator, check.partition.data, &entry)
@@ -112,14 +111,14 @@ cdef int _next_separator(Check *check, uint32_t *number) noexcept nogil:
 
 # `check.last_key` is the last of block `number`; `check.key` the first of the next, if there is one.
 cdef int _check_separator(Check *check, uint32_t number) noexcept nogil:
-    cdef uint32_t named = 0
-    cdef int status = _next_separator(check, &named)
+    cdef uint32_t indexed_number = 0
+    cdef int status = _next_separator(check, &indexed_number)
     if status < 0:
         return status
-    if (status == 0 or named != number or _compare_cut(&check.last_key, &check.separator, INDEX_KEY_BYTES) > 0
+    if (status == 0 or indexed_number != number or _compare_cut(&check.last_key, &check.separator, INDEX_KEY_BYTES) > 0
             or (number + 1 < check.reader.block_count
                 and _compare_cut(&check.separator, &check.key, INDEX_KEY_BYTES) > 0)):
-        return _wrong(check, "the index does not agree with a block", check.reader.offsets[number])
+        return _damaged(check, "the index does not agree with a block", check.reader.offsets[number])
     return OK
 
 
@@ -128,12 +127,12 @@ cdef int _check_separator(Check *check, uint32_t number) noexcept nogil:
 cdef bint _has_slot(const TableReader *reader, const Buffer *key, uint32_t number, uint32_t index) noexcept nogil:
     cdef uint64_t hash_value = key_hash(key.data, key.size)
     cdef uint32_t bucket = home_bucket(hash_value, reader.bucket_count), walked, i
-    cdef uint32_t want = fingerprint_of(hash_value, reader.locator_bits) | (number << reader.index_bits) | index
+    cdef uint32_t expected = fingerprint_of(hash_value, reader.locator_bits) | (number << reader.index_bits) | index
     cdef const uint32_t *slots
     for walked in range(reader.bucket_count):
         slots = reader.buckets + <size_t> bucket * BUCKET_SLOTS
         for i in range(BUCKET_SLOTS):
-            if slots[i] == want:
+            if slots[i] == expected:
                 return True
         if slots[BUCKET_SLOTS - 1] == 0:
             return False
@@ -162,7 +161,7 @@ cdef int _count_entry(Check *check, const BlockEntry *entry, uint64_t ts, uint64
         check.max_ts = ts
     if entry.kind == KIND_POINTER:
         if entry.value_size != VALUE_POINTER_BYTES:
-            return _wrong(check, "a value pointer has a wrong size", at)
+            return _damaged(check, "a value pointer has a wrong size", at)
         memcpy(&pointer, entry.value, sizeof(ValuePointer))
         check.value_log_bytes += VALUE_RECORD_HEADER_BYTES + <uint64_t> pointer.key_size + pointer.value_size
     return OK
@@ -179,7 +178,7 @@ cdef int _check_entry(Check *check, const char *block, uint32_t number, uint32_t
     if check.entry_count > 0:
         order = compare_keys(check.last_key.data, check.last_key.size, check.key.data, check.key.size)
         if order > 0 or (order == 0 and check.last_ts <= ts):
-            return _wrong(check, "entries are out of order", at)
+            return _damaged(check, "entries are out of order", at)
         if index == 0:
             status = _check_separator(check, number - 1)
     elif buffer_set(&check.smallest, check.key.data, check.key.size) < 0:
@@ -189,7 +188,7 @@ cdef int _check_entry(Check *check, const char *block, uint32_t number, uint32_t
     if status >= 0 and order != 0:
         check.key_count += 1
         if not _has_slot(check.reader, &check.key, number, index):
-            return _wrong(check, "the fingerprints do not lead to a key", at)
+            return _damaged(check, "the fingerprints do not lead to a key", at)
     check.last_ts = ts
     return buffer_set(&check.last_key, check.key.data, check.key.size) if status >= 0 else status
 
@@ -201,7 +200,7 @@ cdef int _check_block(Check *check, uint32_t number) noexcept nogil:
     if status < 0:
         return status
     if (<BlockHeader *> frame.data).entry_count == 0:
-        status = _wrong(check, "a data block is empty", check.reader.offsets[number])
+        status = _damaged(check, "a data block is empty", check.reader.offsets[number])
     while status >= 0 and index < (<BlockHeader *> frame.data).entry_count:
         status = _check_entry(check, frame.data, number, index)
         index += 1
@@ -221,17 +220,17 @@ cdef int _check_table(Check *check) noexcept nogil:
     if status >= 0:
         status = _next_separator(check, &number)
         if status == 1:
-            status = _wrong(check, "the index has more entries than there are blocks", reader.footer.top_index_offset)
+            status = _damaged(check, "the index has more entries than there are blocks", reader.footer.top_index_offset)
     if status < 0:
         return status
     if _used_slots(reader) != check.key_count:
-        return _wrong(check, "there are fingerprints of no key", reader.footer.fingerprints_offset)
+        return _damaged(check, "some fingerprints belong to no key", reader.footer.fingerprints_offset)
     if reader.footer.entry_count != check.entry_count or reader.footer.key_count != check.key_count:
-        return _wrong(check, "the footer's counts are wrong", reader.footer.properties_offset)
+        return _damaged(check, "the footer's counts are wrong", reader.footer.properties_offset)
     return OK
 
 
-# ---- Python face
+# ---- Python interface
 
 @cython.final
 @cython.no_gc_clear
@@ -254,7 +253,7 @@ cdef class TableFile:
 
     @property
     def properties(self):
-        """What the writer recorded about the table; same names as its summary."""
+        """The properties that the writer recorded, under the same names as in its summary."""
         return reader_properties(self.reader)
 
     @property
@@ -300,12 +299,12 @@ cdef class TableFile:
         cdef Frame *frame = NULL
         cdef uint32_t number
         cdef int status
-        described = []
+        summaries = []
         for number in range(self.reader.block_count):
             status = reader_read_block(self.reader, number, &frame)
             if status < 0:
                 raise_status(status)
-            described.append({
+            summaries.append({
                 "number": number,
                 "offset": self.reader.offsets[number],
                 "stored_bytes": self.reader.offsets[number + 1] - self.reader.offsets[number],
@@ -314,7 +313,7 @@ cdef class TableFile:
                 "first_key": block_entries(frame.data)[0][0] if (<BlockHeader *> frame.data).entry_count else None,
             })
             frame_release(frame)
-        return described
+        return summaries
 
     def verify(self):
         """Check every byte, and that all parts agree; CorruptionError names the file and the offset."""
@@ -354,7 +353,7 @@ cdef class TableFile:
         for name, value in expected.items():
             if properties.get(name) != value:
                 message = f"property {name} is wrong".encode()
-                raise_status(_wrong(check, PyBytes_AsString(message), self.reader.footer.properties_offset))
+                raise_status(_damaged(check, PyBytes_AsString(message), self.reader.footer.properties_offset))
         if sum(properties.get("value_files", {}).values()) != check.value_log_bytes:
-            raise_status(_wrong(check, "property value_files is wrong", self.reader.footer.properties_offset))
+            raise_status(_damaged(check, "property value_files is wrong", self.reader.footer.properties_offset))
         return 0

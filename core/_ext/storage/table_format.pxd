@@ -5,7 +5,7 @@
 #
 # Everything before the footer is made of "stored" pieces without gaps between them:
 #
-#   stored bytes | raw_size u32 | type u8 | crc32c u32        crc over all that stands before it in the piece
+#   stored bytes | raw_size u32 | type u8 | crc32c u32        the crc covers all preceding bytes of the piece
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free, realloc
@@ -25,8 +25,8 @@ cdef enum:
     INDEX_PARTITION_BYTES = 16384
     BUCKET_SLOTS = 16                     # of 4 bytes: one cache line
     KEYS_PER_BUCKET = 13                  # on average, so that few buckets spill
-    # above the first the writer asks to be finished, above the second it refuses: 8 and 6 bits are
-    # left for the fingerprint then, that is one vain block read in 20 and in 5 absent keys
+    # Above the first limit the writer asks to be finished; above the second it fails. 8 and 6 bits are then left for
+    # the fingerprint, so one in 20 and one in 5 absent keys cause a wasted block read.
     FULL_LOCATOR_BITS = 24
     MAX_LOCATOR_BITS = 26
 
@@ -47,7 +47,7 @@ cdef packed struct TableFooter:           # 96 bytes; a section ends where the n
     uint8_t index_bits
     uint32_t reserved                     # zero
     uint32_t format_version
-    uint32_t crc                          # over all that stands before
+    uint32_t crc                          # over all preceding bytes
     char magic[8]                         # "PHANTTBL"
 
 cdef enum PropertyTag:                    # property := tag u16 | size u32 | bytes; unknown tags are skipped

@@ -11,8 +11,8 @@ from .table cimport TableReader
 # Opens and checks everything but the blocks. `cache`: where blocks go and memory is charged, or NULL.
 cdef int reader_open(FileSystemHandle *fs, const char *path, Cache *cache, TableReader **out) noexcept nogil
 cdef TableReader *reader_retain(TableReader *reader) noexcept nogil
-# At the last reference: drops the cached blocks and closes the file. The reference of a table must be
-# released through the guard: readers inside use the reader without retaining it. Then any can be the last.
+# The last release drops the cached blocks and closes the file. A table's own reference must be released through the
+# guard, because threads inside use the reader without retaining it. After that, any reference may be the last.
 cdef void reader_release(TableReader *reader) noexcept nogil
 
 # A new frame of block `number`, read from the file / made from its stored bytes, decoded. Not cached.

@@ -1,1 +1,1 @@
-"""The open file of a sorted table; it has no Python face of its own (see table_file and table)."""
+"""The open file of a sorted table. No Python names: see table_file and table."""

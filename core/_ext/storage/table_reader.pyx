@@ -5,8 +5,8 @@
            -> top index block (kept decoded), fingerprint buckets (kept as they are)
     on demand: blocks, tombstones, properties
 
-Nothing from the file is believed before its CRC was checked, and no length before it was compared with
-the bytes that are there; a failure names the file and the offset of the piece that is wrong.
+Nothing from the file is trusted before its CRC is checked, and no length before it is compared with the available
+bytes. An error names the file and the offset of the damaged piece.
 """
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport int64_t, uint32_t, uint64_t
@@ -323,7 +323,7 @@ cdef int reader_load_tombstones(TableReader *reader, RangeTombstone **out, uint3
     cdef int status = reader_read_section(reader, at, reader.footer.lengths_offset - at, &raw, &size)
     if status < 0:
         return status
-    if reader.footer.tombstone_count > size:         # each takes ten bytes and more
+    if reader.footer.tombstone_count > size:         # each takes at least ten bytes
         free(raw)
         return _damaged(reader, "the number of range tombstones is wrong", at)
     tombstone = <RangeTombstone *> malloc(array_bytes + size + 1)

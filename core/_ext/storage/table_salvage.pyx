@@ -1,8 +1,7 @@
-"""Pieces of a table's file taken out one by one, when the file as a whole cannot be opened; for repair.
+"""Extracts pieces from a table file that cannot be opened as a whole; for repair.
 
-Where the list of block lengths is lost, a piece is found by its checksum: a piece ends where the CRC of all
-bytes since its start stands behind them. One wrong match in 2^32 places is ruled out by what follows: the piece
-must also unpack, and hold a block.
+If the list of block lengths is lost, a piece is found by its checksum: it ends where the next four bytes are the CRC of
+all bytes since its start. One position in 2^32 matches by chance, so the piece must also unpack and hold a block.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t
@@ -17,8 +16,8 @@ from .platform cimport get_u32
 from .table_format cimport MAX_STORED_RAW_BYTES, STORED_LZ4, STORED_PLAIN, STORED_TRAILER_BYTES
 
 cdef enum:
-    # What is searched for the end of a piece, and for the next one after damage: the product of both is work.
-    # Only a block with a single entry of more than that is not found.
+    # How far to search for the end of a piece, and for the next piece after damage; the work is the product of both.
+    # The search misses only blocks with a single entry larger than this.
     SEARCHED_BYTES = 65536
 
 
@@ -78,19 +77,19 @@ cdef size_t _piece_size(const char *p, size_t size) noexcept nogil:
 
 
 def find_block(bytes data not None, size_t start):
-    """(offset, size) of the first block that begins at `start` or not far behind it in a table's bytes, found by
-    checksums; None for none."""
+    """(offset, size) of the first block that begins at or shortly after `start` in a table's bytes, found by checksums;
+    or None."""
     cdef const char *p = data
-    cdef size_t size = len(data), last = start + SEARCHED_BYTES, found
+    cdef size_t size = len(data), last = start + SEARCHED_BYTES, piece_size
     while start < size and start <= last:
         with nogil:
-            found = _piece_size(p + start, size - start)
-            while found == 0 and start + 1 < size and start < last:
+            piece_size = _piece_size(p + start, size - start)
+            while piece_size == 0 and start + 1 < size and start < last:
                 start += 1
-                found = _piece_size(p + start, size - start)
-        if found == 0:
+                piece_size = _piece_size(p + start, size - start)
+        if piece_size == 0:
             return None
-        if unpack_block(data[start:start + found]) is not None:
-            return start, found
+        if unpack_block(data[start:start + piece_size]) is not None:
+            return start, piece_size
         start += 1
     return None

@@ -41,7 +41,7 @@ cdef struct TableWriter:
     Buffer lengths                   # u32 each: stored size of each data block
     Buffer partition_lengths
     Buffer top_keys                  # size u32, bytes: last key of each partition
-    Buffer places                    # KeyPlace of each key's newest version
+    Buffer locations                 # the KeyLocation of each key's newest version
     Buffer tombstones                # their section
     Buffer last_key
     Buffer last_separator

@@ -12,7 +12,7 @@ key of the next: one byte more than the two have in common is enough.
 
 Index keys are cut to INDEX_KEY_BYTES, and the top index cuts further until it fits a single block, so
 no choice of keys makes a table unwritable. Cutting is safe because cutting keeps the order (a <= b
-gives cut(a) <= cut(b)): a search for cut(key) never lands behind the block that holds the key, only,
+gives cut(a) <= cut(b)): a search for cut(key) never lands after the block that holds the key, only,
 rarely, before it, and readers then walk on. Only keys with 1 KiB in common make them walk.
 
 The slots of the fingerprint buckets can be filled only at the end, when the number of blocks, and so
@@ -45,9 +45,9 @@ from .values cimport VALUE_POINTER_BYTES, VALUE_RECORD_HEADER_BYTES, ValuePointe
 
 cdef enum:
     WRITE_BYTES = 262144             # collected before one write
-    PLACES_AHEAD = 16                # buckets fetched before their slot is filled
+    PREFETCHED_KEYS = 16             # buckets prefetched before their slot is filled
 
-cdef struct KeyPlace:
+cdef struct KeyLocation:
     uint64_t hash_value
     uint32_t block_number
     uint32_t index
@@ -86,7 +86,7 @@ cdef void table_writer_free(TableWriter *writer) noexcept nogil:
     buffer_free(&writer.lengths)
     buffer_free(&writer.partition_lengths)
     buffer_free(&writer.top_keys)
-    buffer_free(&writer.places)
+    buffer_free(&writer.locations)
     buffer_free(&writer.tombstones)
     buffer_free(&writer.last_key)
     buffer_free(&writer.last_separator)
@@ -165,7 +165,7 @@ cdef int _finish_partition(TableWriter *writer) noexcept nogil:
     return OK
 
 
-# The block just finished (the newest) can be found by keys up to `key`.
+# Adds the index entry for the block just finished: keys up to `key` lead to it.
 cdef int _add_separator(TableWriter *writer, const char *key, size_t key_size) noexcept nogil:
     cdef uint32_t number = writer.block_count - 1
     cdef int added
@@ -190,7 +190,7 @@ cdef int _separate(TableWriter *writer, const char *following, size_t following_
     return _add_separator(writer, writer.last_key.data, last_size)
 
 
-# Few partitions have a separator so long that cutting is needed; halve until all fit one block.
+# Separators are rarely so long that they must be cut; halve the limit until all fit one block.
 cdef int _build_top(TableWriter *writer, BlockBuilder *top, uint16_t *key_limit) noexcept nogil:
     cdef const char *p
     cdef uint32_t number, key_size
@@ -264,7 +264,7 @@ cdef int _finish_block(TableWriter *writer) noexcept nogil:
 cdef int _count_pointer(TableWriter *writer, const char *value, size_t value_size) noexcept nogil:
     cdef ValuePointer pointer
     cdef uint64_t *numbers = <uint64_t *> writer.value_files.data
-    cdef uint64_t bytes_in_log, none = 0
+    cdef uint64_t bytes_in_log, zero = 0
     cdef size_t i, count = writer.value_files.size // 8
     if value_size != VALUE_POINTER_BYTES:
         return fail(INVALID, "a value pointer has a wrong size", writer.file.path, <uint64_t> NO_OFFSET)
@@ -274,7 +274,7 @@ cdef int _count_pointer(TableWriter *writer, const char *value, size_t value_siz
     while i < count and numbers[i] != pointer.file_number:
         i += 1
     if i == count and (buffer_append(&writer.value_files, &pointer.file_number, 8) < 0
-                       or buffer_append(&writer.value_file_bytes, &none, 8) < 0):
+                       or buffer_append(&writer.value_file_bytes, &zero, 8) < 0):
         return NO_MEMORY
     (<uint64_t *> writer.value_file_bytes.data)[i] += bytes_in_log
     writer.summary.value_log_bytes += bytes_in_log
@@ -291,7 +291,7 @@ cdef inline void _include_ts(TableWriter *writer, uint64_t ts) noexcept nogil:
 cdef int table_writer_add(TableWriter *writer, const char *key, size_t key_size, uint64_t ts, int kind,
                           const char *value, size_t value_size) noexcept nogil:
     cdef int order = -1, added = OK
-    cdef KeyPlace *place
+    cdef KeyLocation *location
     if writer.summary.entry_count > 0:
         order = compare_keys(writer.last_key.data, writer.last_key.size, key, key_size)
         if order > 0 or (order == 0 and ts >= writer.last_ts):
@@ -310,13 +310,14 @@ cdef int table_writer_add(TableWriter *writer, const char *key, size_t key_size,
     if added < 0:
         return added
     if order != 0:
-        if buffer_reserve(&writer.places, sizeof(KeyPlace)) < 0 or buffer_set(&writer.last_key, key, key_size) < 0:
+        if (buffer_reserve(&writer.locations, sizeof(KeyLocation)) < 0
+                or buffer_set(&writer.last_key, key, key_size) < 0):
             return NO_MEMORY
-        place = <KeyPlace *> (writer.places.data + writer.places.size)
-        place.hash_value = key_hash(key, key_size)
-        place.block_number = writer.block_count
-        place.index = block_builder_count(writer.block) - 1
-        writer.places.size += sizeof(KeyPlace)
+        location = <KeyLocation *> (writer.locations.data + writer.locations.size)
+        location.hash_value = key_hash(key, key_size)
+        location.block_number = writer.block_count
+        location.index = block_builder_count(writer.block) - 1
+        writer.locations.size += sizeof(KeyLocation)
         writer.summary.key_count += 1
         if writer.summary.entry_count == 0 and buffer_set(&writer.smallest, key, key_size) < 0:
             return NO_MEMORY
@@ -352,29 +353,30 @@ cdef uint64_t table_writer_size(TableWriter *writer) noexcept nogil:
     if _locator_bits(writer, &index_bits) > FULL_LOCATOR_BITS:
         return UINT64_MAX
     return (_position(writer) + writer.block.raw_size + writer.partitions.size + writer.index.raw_size
-            + writer.places.size // sizeof(KeyPlace) * (BUCKET_SLOTS * 4) // KEYS_PER_BUCKET
+            + writer.locations.size // sizeof(KeyLocation) * (BUCKET_SLOTS * 4) // KEYS_PER_BUCKET
             + writer.tombstones.size + TABLE_FOOTER_BYTES)
 
 
 # ---- finish
 
 cdef int _fill_buckets(TableWriter *writer, TableFooter *footer, uint32_t *buckets) noexcept nogil:
-    cdef KeyPlace *places = <KeyPlace *> writer.places.data
-    cdef size_t count = writer.places.size // sizeof(KeyPlace), i
+    cdef KeyLocation *locations = <KeyLocation *> writer.locations.data
+    cdef size_t count = writer.locations.size // sizeof(KeyLocation), i
     cdef uint32_t bucket, free_slots, bucket_count = footer.bucket_count
     cdef uint32_t locator_bits = footer.locator_bits, index_bits = footer.index_bits
     for i in range(count):
-        if i + PLACES_AHEAD < count:
-            prefetch(buckets + <size_t> home_bucket(places[i + PLACES_AHEAD].hash_value, bucket_count) * BUCKET_SLOTS)
-        bucket = home_bucket(places[i].hash_value, bucket_count)
+        if i + PREFETCHED_KEYS < count:
+            bucket = home_bucket(locations[i + PREFETCHED_KEYS].hash_value, bucket_count)
+            prefetch(buckets + <size_t> bucket * BUCKET_SLOTS)
+        bucket = home_bucket(locations[i].hash_value, bucket_count)
         while True:                      # there are more slots than keys, so one is free
             free_slots = match16_u32(buckets + <size_t> bucket * BUCKET_SLOTS, <uint32_t> 0xFFFFFFFF, 0)
             if free_slots:
                 break
             bucket = bucket + 1 if bucket + 1 < bucket_count else 0
         buckets[<size_t> bucket * BUCKET_SLOTS + lowest_bit(free_slots)] = (
-            fingerprint_of(places[i].hash_value, locator_bits) | (places[i].block_number << index_bits)
-            | places[i].index)
+            fingerprint_of(locations[i].hash_value, locator_bits) | (locations[i].block_number << index_bits)
+            | locations[i].index)
     return OK
 
 
@@ -458,8 +460,8 @@ cdef int _put_properties(Buffer *section, const TableSummary *summary) noexcept 
     return status
 
 
-# Bounds cover the tombstones too. A tombstone ends before its stop, so `largest` may be a key that
-# the table has nothing to say about.
+# Bounds cover the tombstones too. A tombstone's stop is exclusive, so `largest` may be a key that the table neither
+# holds nor deletes.
 cdef int _include_tombstone_bounds(TableWriter *writer) noexcept nogil:
     cdef const char *p = writer.tombstones.data
     cdef const char *end = p + writer.tombstones.size
@@ -562,7 +564,7 @@ cdef int table_writer_finish(TableWriter *writer, TableSummary *summary) noexcep
     return OK
 
 
-# ---- Python face
+# ---- Python interface
 
 cdef dict summary_dict(const TableSummary *summary):
     return {

@@ -1,1 +1,1 @@
-"""Memtables without what was never committed. No Python names: replication.pyx calls it from C."""
+"""Removes uncommitted entries from the memtables. No Python names: replication.pyx calls it from C."""

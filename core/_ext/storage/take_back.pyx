@@ -1,10 +1,10 @@
-"""Memtables without what was never committed.
+"""Removes uncommitted entries from the memtables.
 
-    memtable   a7 b4 c9 d8 f2        no version is ever removed: readers go without locks
+    memtable   a7 b4 c9 d8 f2        no version is ever removed: readers take no locks
                      ^^ ^^ newer than the cut
-    copy       a7 b4 f2              takes its place in the view; the old one goes with its last reader
+    copy       a7 b4 f2              replaces it in the view; its last reader frees the old one
 
-Only committed memtables become tables (background.pyx), so all that may have to go is here.
+Only committed memtables become tables (control.pyx), so all entries that may have to be removed are in memtables.
 """
 from libc.stdint cimport uint32_t, uint64_t
 
@@ -22,7 +22,7 @@ cdef enum:
 
 
 cdef int _copy_versions(const Memtable *old, const Node *node, uint64_t after, Memtable *fresh) noexcept nogil:
-    """Those of a key, the oldest first."""
+    """Copies the versions of one key up to `after`, oldest first."""
     cdef uint64_t hash_value = key_hash(node_key(node), node_key_size(node))
     cdef uint32_t link = version_oldest(old.arena, node.newest)
     cdef const Version *version = version_at(old.arena, link)
@@ -59,26 +59,27 @@ cdef Memtable *_copy(const Memtable *old, uint64_t after) noexcept nogil:
 
 
 cdef int take_back(Engine engine, uint64_t after) noexcept nogil:
-    cdef View *view = view_with_memtable(engine.view, engine.partition_count, NULL)      # a copy: no partition has
-    cdef uint64_t segment = log_current_segment(engine.log)                              # that number
-    cdef Memtable **place
+    # No partition has this number, so the result is a plain copy.
+    cdef View *view = view_with_memtable(engine.view, engine.partition_count, NULL)
+    cdef uint64_t segment = log_current_segment(engine.log)
+    cdef Memtable **slot
     cdef Memtable *fresh
     cdef uint32_t i, j
     if view == NULL:
         return fail(NO_MEMORY, "view", NULL, <uint64_t> NO_OFFSET)
     for i in range(view.partition_count):
         for j in range(view.partitions[i].memtable_count):
-            place = &view.partitions[i].memtables[j]
-            if place[0].max_ts > after:
-                fresh = _copy(place[0], after)
+            slot = &view.partitions[i].memtables[j]
+            if slot[0].max_ts > after:
+                fresh = _copy(slot[0], after)
                 if fresh == NULL:
                     view_release(view)
                     return fail(NO_MEMORY, "memtable", NULL, <uint64_t> NO_OFFSET)
-                memtable_release(place[0])
-                place[0] = fresh
+                memtable_release(slot[0])
+                slot[0] = fresh
     for i in range(view.partition_count):
         for j in range(view.partitions[i].memtable_count):
-            if view.partitions[i].memtables[j].first_log_segment > segment:      # the log has gone back behind it
+            if view.partitions[i].memtables[j].first_log_segment > segment:      # the log was cut before that segment
                 view.partitions[i].memtables[j].first_log_segment = segment
     engine._replace_view(view)
     return 0

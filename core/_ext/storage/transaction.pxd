@@ -18,15 +18,15 @@ cdef class TransactionCore:
     cdef readonly Engine engine
     cdef WriteSet *writes
     cdef ReadSet *reads              # what the commit validates
-    cdef bint tracks_reads           # isolation "serializable": every read goes there; else only those that ask
+    cdef bint tracks_reads           # "serializable": every read is recorded; otherwise only those that ask for it
     cdef uint64_t snapshot_ts
     cdef uint64_t committed_ts       # 0 until committed
     cdef int state
     cdef Claims *claims              # at "read committed"; else NULL
     cdef uint64_t settled            # the mark up to which the writes are claimed
-    cdef size_t settled_bytes        # of their payload
+    cdef size_t settled_bytes        # their size in the payload
     cdef bint has_read               # the snapshot may not move any more
-    cdef uint32_t value_turn         # of engine.begin_values(); 0: it has written none
+    cdef uint32_t value_turn         # from engine.begin_values(); 0: no writes yet
     cdef int start(self, bint serializable, uint64_t as_of) except -1
     cdef bint start_again(self, bint serializable) except -1
     cdef bint commit_now(self) except -1

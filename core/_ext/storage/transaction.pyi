@@ -1,4 +1,4 @@
-"""Transactions: optimistic, validated at commit; core/transactions.py has what programs see."""
+"""Transactions: optimistic, validated at commit; core/transactions.py has the public interface."""
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Self, TypeAlias
 
@@ -9,7 +9,7 @@ from phantomdb.core._ext.storage.engine import Engine
 _Pairs: TypeAlias = Mapping[bytes, Buffer | None] | Iterable[tuple[Buffer, Buffer | None]]
 
 class TransactionCore:
-    """The engine's half of a transaction: its snapshot, what it read, what it will write."""
+    """The engine's half of a transaction: its snapshot, read set and write set."""
 
     def __new__(cls, engine: Engine, serializable: bool, as_of: int, limit_bytes: int) -> Self: ...
     @property
@@ -20,49 +20,52 @@ class TransactionCore:
         """Whether it has neither been committed nor rolled back."""
     @property
     def snapshot_timestamp(self) -> int:
-        """What it reads: the database as of this commit timestamp."""
+        """The commit timestamp of the state that it reads."""
     @property
     def commit_timestamp(self) -> int | None:
         """The timestamp of its commit, or None."""
     @property
     def write_count(self) -> int:
-        """Writes it would apply."""
+        """The number of writes that it would apply."""
     def check_open(self) -> None:
         """Raises when the transaction has ended."""
     def refresh(self) -> bool:
         """Moves the snapshot to now, if nothing has been read yet; whether it moved."""
-    def track_reads(self, wanted: bool) -> bool:
-        """Whether what is read from now on counts at the commit, beyond what asks for it; gives what was so before."""
+    def track_reads(self, enabled: bool) -> bool:
+        """Sets whether the commit validates all further reads, or only those that ask for it. Returns the old
+        setting."""
     def claim(self, number: int) -> None:
-        """Makes it one at "read committed", known to others by its number, which is not 0."""
+        """Switches to "read committed"; others know the transaction by `number`, which must not be 0. If it tracks its
+        reads, each settle() also locks them against changes."""
 
     def renew(self) -> bool:
-        """Moves the snapshot to now, for the next statement at "read committed"; whether it has moved."""
+        """Moves the snapshot to the present for the next statement at "read committed", and forgets earlier reads.
+        Returns whether the snapshot moved."""
 
     def settle(self) -> int:
-        """Ends a statement at "read committed". 0: what it has written is safe until the transaction ends. Else the
-        statement is to be run again: -1, others have changed what it has seen; or the number of the transaction that
-        holds some of it."""
+        """Ends a statement. Returns 0 if its writes are safe from others until the transaction ends, or if the
+        isolation is not "read committed". Otherwise the statement must be rolled back and retried: the result is -1 if
+        others have changed what it read, or the number of the transaction with a conflicting claim."""
 
     def commit(self) -> int:
         """Validates and applies the writes; the commit timestamp. RetryableConflict: rolled back, run it again."""
     def may_commit(self) -> bool:
-        """Whether the writes of one with runs may be committed now, while commits wait."""
+        """Validates a spilled transaction while commits are paused; returns whether it may commit."""
     def range_deletes(self) -> list[tuple[bytes, bytes]]:
-        """(start, stop) of the internal keys that it deletes as a range."""
+        """(start, stop) of its range deletes, as internal keys."""
     def begin_commit(self) -> tuple[int, int] | None:
-        """commit() of a transaction that has writes, but for its waiting: what finish_commits() is to be given before
-        anybody is told. None: it would have to wait for others, or is in conflict; it is rolled back."""
+        """Commits a transaction that has writes, without waiting for the disk. Pass the result to finish_commits()
+        before reporting success. None: it would have had to wait, or was in conflict, and is rolled back."""
     def rollback(self) -> None:
         """Ends the transaction without effect; ending it twice is fine."""
     def mark(self) -> int:
-        """A place in the writes to go back to."""
+        """A savepoint in the writes, for rollback_to()."""
     def rollback_to(self, mark: int) -> None:
-        """Forgets the writes made since `mark`; what was read stays read."""
+        """Discards the writes made since `mark`; reads stay in the read set."""
 
 def finish_commits(engine: Engine, timestamp: int, end_lsn: int, count: int) -> None:
-    """Waits until all are on disk that have begun, and shows them to others: `count` commits, of which the last has
-    given `timestamp` and `end_lsn`. WritesStopped: whether they are on disk is not known."""
+    """Waits until `count` begun commits are on disk, and makes them visible. `timestamp` and `end_lsn` are those of the
+    last one. WritesStopped: it is unknown whether they are on disk."""
 
 class TransactionKeySpace:
     """A keyspace inside a transaction: reads see the snapshot and the transaction's own writes."""
@@ -71,7 +74,7 @@ class TransactionKeySpace:
     def get(self, key: Buffer) -> bytes | None:
         """The value of `key`, or None."""
     def get_validated(self, key: Buffer) -> bytes | None:
-        """get() whose answer must still be the same at commit, whatever the isolation."""
+        """Like get(), but the commit validates the read at every isolation."""
     def __contains__(self, key: Buffer) -> bool: ...
     def multi_get(self, keys: Iterable[Buffer]) -> list[bytes | None]:
         """The values of `keys` in their order, None for a missing one."""
@@ -88,19 +91,19 @@ class TransactionKeySpace:
         """(key, value) with start <= key < stop in key order (or backwards), writes made before it included."""
     def own_writes(self, start: Buffer | None = None, stop: Buffer | None = None, limit: int = 100
                    ) -> list[tuple[bytes, bytes]]:
-        """Up to `limit` (key, value) that this transaction has put into start <= key < stop, in key order. Nothing
-        counts as read."""
+        """Up to `limit` (key, value) pairs that this transaction has put with start <= key < stop, in key order. They
+        are not recorded as reads."""
     def cover(self, start: Buffer | None = None, stop: Buffer | None = None, always: bool = False) -> None:
-        """Counts start <= key < stop as read, for one who knows its rows already: at isolation "serializable", or, with
-        `always`, at any."""
+        """Records start <= key < stop as read, for a caller that already knows the rows. This applies at isolation
+        "serializable", or with `always` at any isolation."""
     def __iter__(self) -> TransactionScan: ...
 
 class TransactionScan(Iterator[tuple[bytes, bytes]]):
-    """(key, value); remembers for validation how far it was read, no further."""
+    """Iterator of (key, value); records for validation only the range that was actually read."""
 
     def __next__(self) -> tuple[bytes, bytes]: ...
     def close(self) -> None:
-        """Gives back what the scan holds."""
+        """Releases the scan's resources."""
 
 def set_closed_error(error_class: type[Exception]) -> None:
     """The exception class raised when a transaction is used after its end."""

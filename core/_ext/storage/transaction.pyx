@@ -5,12 +5,11 @@
     write      kept aside (write_set)
     commit     under the commit lock, timestamp c: nothing that was read has a version in (s, c] -> log, memtable
 
-So a committed transaction could have run alone at c: what it read is what it would have read there
-(Kung and Robinson, "On optimistic methods for concurrency control", 1981, backward validation). Ranges
-are remembered as far as they were read, gaps included, so phantoms are conflicts too. With isolation
-"snapshot" only the keys it writes are validated (first committer wins) and write skew is possible.
-At "read committed" each statement is a transaction in all but its end: it has a snapshot of its own and is
-validated when it has run (`settle`). From then on nobody else may commit what would change that (claims.pxd).
+So a committed transaction could have run alone at c, where it would have read the same data (Kung and Robinson, "On
+optimistic methods for concurrency control", 1981, backward validation). Ranges are recorded as far as they were read,
+gaps included, so phantoms are conflicts too. With isolation "snapshot" only the written keys are validated (first
+committer wins), and write skew is possible. At "read committed" each statement has its own snapshot and is validated
+when it ends (`settle`); from then on, claims keep others from committing conflicting writes (claims.pxd).
 
 A transaction that only read needs no validation: it is serial at s.
 """
@@ -28,7 +27,7 @@ from .cursor cimport Cursor, Found, RangeTombstone, compare_keys
 from .engine cimport DURABILITY_COMMIT, Engine, Validation
 from .gaps cimport gaps_clear
 from .hashing cimport key_hash, slot_of_hash
-from .keys cimport Key, PREFIX_BYTES, key_build, key_free
+from .keys cimport Key, PREFIX_BYTES, bound_build, key_build, key_free
 from .keyspace cimport Payload, load_value, payload_add, read_key
 from .own_rows cimport own_rows_cursor
 from .platform cimport load_u64, sub_u32
@@ -56,14 +55,14 @@ def set_closed_error(error_class):
     _closed_error = error_class
 
 
-@cython.no_gc_clear                  # its end needs the engine, also inside a dying cycle
+@cython.no_gc_clear                  # __dealloc__ needs the engine, even in a garbage cycle
 cdef class TransactionCore:
-    """The engine's half of a transaction; core/transactions.py has what programs see."""
+    """The engine's half of a transaction; core/transactions.py has the public interface."""
 
     def __cinit__(self, Engine engine not None, bint serializable, uint64_t as_of, size_t limit_bytes):
         self.engine = engine
         self.state = TRANSACTION_ROLLED_BACK
-        # a replicated database has all in its log: no runs
+        # a replicated database needs every write in its log, so it cannot spill to runs
         self.writes = write_set_new(limit_bytes, &engine.run_folder if engine.quorum == NULL else NULL)
         self.reads = read_set_new(MAX_READ_BYTES, MAX_READ_KEYS)
         if self.writes == NULL or self.reads == NULL:
@@ -82,7 +81,7 @@ cdef class TransactionCore:
         return 0
 
     cdef bint start_again(self, bint serializable) except -1:
-        """One that has ended, as a new one: False: it cannot be."""
+        """Reuses an ended transaction as a new one; False if that is not possible."""
         if self.state == TRANSACTION_OPEN or not write_set_clear(self.writes) or not read_set_clear(self.reads):
             return False
         self.committed_ts = self.settled = self.settled_bytes = 0
@@ -106,7 +105,7 @@ cdef class TransactionCore:
         return 0
 
     def check_open(self):
-        """Raises when the transaction has ended (scans ask)."""
+        """Raises if the transaction has ended; scans call it."""
         self.require_open()
 
     cdef int remember_key(self, Key *key, uint64_t hash_value, uint32_t slot) except -1:
@@ -118,7 +117,7 @@ cdef class TransactionCore:
         return 0
 
     cdef int add_write(self, uint8_t prefix, object key, object value) except -1:
-        """Large values go to the value log at once; their pointers wait here."""
+        """Large values go to the value log at once; the write set keeps their pointers."""
         cdef Payload encoded
         cdef Operation operation
         cdef int status
@@ -150,7 +149,7 @@ cdef class TransactionCore:
         return 0
 
     cdef bint move_snapshot(self) except -1:
-        """To now; True."""
+        """Moves the snapshot to the present. Returns True."""
         cdef uint64_t newer
         cdef int status = self.engine.open_snapshot(0, &newer)
         if status < 0:
@@ -165,19 +164,20 @@ cdef class TransactionCore:
         self.require_open()
         return not self.has_read and self.move_snapshot()
 
-    def track_reads(self, bint wanted):
-        """Whether what is read from now on counts at the commit, beyond what asks for it; gives what was so before."""
+    def track_reads(self, bint enabled):
+        """Sets whether the commit validates all further reads, or only those that ask for it. Returns the old
+        setting."""
         cdef bint before = self.tracks_reads
-        self.tracks_reads = wanted
+        self.tracks_reads = enabled
         return before
 
     def claim(self, uint64_t number):
-        """Makes it one at "read committed", known to others by its number; or, when it tracks its reads, one that keeps
-        what it has read as it is, from each settle() on."""
+        """Switches to "read committed"; others know the transaction by `number`, which must not be 0. If it tracks its
+        reads, each settle() also locks them against changes."""
         self.claims = claims_new(number)
         if self.claims == NULL:
             raise MemoryError()
-        self.claims.keeps_reads = self.tracks_reads
+        self.claims.locks_reads = self.tracks_reads
 
     cdef int forget_reads(self) except -1:
         if not read_set_clear(self.reads):
@@ -188,17 +188,16 @@ cdef class TransactionCore:
         return 0
 
     def renew(self):
-        """Moves the snapshot to now, for the next statement at "read committed"; whether it has moved. Of what others
-        do only that counts which the statement will read."""
+        """Moves the snapshot to the present for the next statement at "read committed", and forgets earlier reads.
+        Returns whether the snapshot moved."""
         self.require_open()
         self.forget_reads()
         return load_u64(&self.engine.visible_ts) != self.snapshot_ts and self.move_snapshot()
 
     def settle(self):
-        """Ends a statement. 0: what it has written is safe from others until the transaction ends; or it is not one at
-        "read committed".
-        Else the statement is to be taken back and run again: -1, others have changed what it has seen; or the number of
-        the transaction that holds some of it."""
+        """Ends a statement. Returns 0 if its writes are safe from others until the transaction ends, or if the
+        isolation is not "read committed". Otherwise the statement must be rolled back and retried: the result is -1 if
+        others have changed what it read, or the number of the transaction with a conflicting claim."""
         cdef Validation validation
         cdef const char *data
         cdef size_t size
@@ -236,7 +235,7 @@ cdef class TransactionCore:
         return self.committed_ts
 
     cdef bint commit_now(self) except -1:
-        """False: in conflict with others, and rolled back."""
+        """False: the transaction was in conflict, and is rolled back."""
         cdef uint64_t end_lsn = 0
         cdef int status
         self.require_open()
@@ -257,7 +256,7 @@ cdef class TransactionCore:
                     status = self.log_writes(True, &end_lsn)
                 if status == 0 and self.engine.durability == DURABILITY_COMMIT:
                     status = self.engine.finish_commit(self.committed_ts, end_lsn)
-        if status == TOO_LARGE and self.writes.folder != NULL:       # most of it is for one partition
+        if status == TOO_LARGE and self.writes.folder != NULL:       # most writes go to one partition
             return self.install()
         self.finish(TRANSACTION_COMMITTED if status == 0 else TRANSACTION_ROLLED_BACK)
         if status == CONFLICT:
@@ -265,7 +264,7 @@ cdef class TransactionCore:
         return raise_status(status) if status < 0 else True
 
     cdef bint install(self) except -1:
-        """commit_now() of one that has written more than its memory takes: its writes become tables at once."""
+        """commit_now() for a transaction that has exceeded its memory: its writes become tables directly."""
         cdef object install = self.engine.installer()
         cdef object timestamp
         try:
@@ -281,7 +280,7 @@ cdef class TransactionCore:
         return timestamp is not None
 
     def may_commit(self):
-        """Whether the writes of one with runs may be committed now, while commits wait."""
+        """Validates a spilled transaction while commits are paused; returns whether it may commit."""
         cdef Validation validation
         cdef int status
         if self.claims != NULL:
@@ -295,8 +294,8 @@ cdef class TransactionCore:
         return status == 0
 
     cdef int log_quickly(self, uint64_t *end_lsn) noexcept nogil:
-        """Of a small transaction, whose commit takes less time than to leave the GIL to others and get it back. It may
-        not wait with the GIL, for a file neither: others may need that to go on."""
+        """Commits a small transaction with the GIL, which is faster than releasing and reacquiring it. It must not
+        wait, even for a file, because the threads that it would wait for may need the GIL."""
         if (self.writes.payload_size > QUICK_BYTES or read_set_key_count(self.reads) > QUICK_KEYS
                 or read_set_range_count(self.reads) or self.writes.has_range_deletes):
             return BUSY
@@ -313,8 +312,8 @@ cdef class TransactionCore:
                                   &self.committed_ts, end_lsn)
 
     def begin_commit(self):
-        """commit() of a transaction that has writes, but for its waiting: what finish_commits() is to be given before
-        anybody is told. None: it would have to wait for others, or is in conflict; it is rolled back."""
+        """Commits a transaction that has writes, without waiting for the disk. Pass the result to finish_commits()
+        before reporting success. None: it would have had to wait, or was in conflict, and is rolled back."""
         cdef uint64_t end_lsn = 0
         cdef int status
         if self.claims != NULL:
@@ -336,7 +335,7 @@ cdef class TransactionCore:
             self.finish(TRANSACTION_ROLLED_BACK)
 
     def range_deletes(self):
-        """[(start, stop)] of the internal keys that it deletes as a range."""
+        """[(start, stop)] of its range deletes, as internal keys."""
         cdef const RangeTombstone *tombstones
         cdef size_t count, i
         cdef int status = write_set_tombstones(self.writes, &tombstones, &count)
@@ -346,13 +345,13 @@ cdef class TransactionCore:
                 for i in range(count)]
 
     def mark(self):
-        """A place in the writes to go back to."""
+        """A savepoint in the writes, for rollback_to()."""
         self.require_open()
         return write_set_mark(self.writes)
 
     def rollback_to(self, uint64_t mark):
-        """Forgets the writes made since `mark`; what was read stays read. It needs no database: this is how errors
-        pass by, and they must not be replaced by another one."""
+        """Discards the writes made since `mark`; reads stay in the read set. This works on a closed database too: it
+        runs while errors propagate, and must not replace them with another."""
         cdef int status
         if self.state != TRANSACTION_OPEN:
             raise _closed_error()
@@ -368,7 +367,7 @@ cdef class TransactionCore:
 
     @property
     def snapshot_timestamp(self):
-        """What it reads: the database as of this commit timestamp."""
+        """The commit timestamp of the state that it reads."""
         return self.snapshot_ts
 
     @property
@@ -382,8 +381,8 @@ cdef class TransactionCore:
 
 
 def finish_commits(Engine engine not None, uint64_t timestamp, uint64_t end_lsn, uint32_t count):
-    """Waits until all are on disk that have begun, and shows them to others: `count` commits, of which the last has
-    given `timestamp` and `end_lsn`. WritesStopped: whether they are on disk is not known."""
+    """Waits until `count` begun commits are on disk, and makes them visible. `timestamp` and `end_lsn` are those of the
+    last one. WritesStopped: it is unknown whether they are on disk."""
     cdef int status = 0
     if engine.durability != DURABILITY_COMMIT:
         return
@@ -405,31 +404,31 @@ cdef class TransactionKeySpace:
         return self.read(key, self.core.tracks_reads)
 
     def get_validated(self, key):
-        """get() whose answer must still be the same at commit, whatever the isolation."""
+        """Like get(), but the commit validates the read at every isolation."""
         return self.read(key, True)
 
     cdef object read(self, object key, bint is_validated):
-        cdef Key built
-        cdef Found found
+        cdef Key internal_key
+        cdef Found version
         cdef uint64_t hash_value
         cdef int status
         self.core.require_open()
-        key_build(&built, self.prefix, key)
+        key_build(&internal_key, self.prefix, key)
         try:
-            hash_value = key_hash(built.data, built.size)
-            status = write_set_get(self.core.writes, built.data, built.size, hash_value, &found)
+            hash_value = key_hash(internal_key.data, internal_key.size)
+            status = write_set_get(self.core.writes, internal_key.data, internal_key.size, hash_value, &version)
             if status < 0:
                 raise_status(status)
             if status == 1:
-                return None if found.kind == KIND_DELETE else load_value(self.core.engine, found.kind, found.value,
-                                                                         found.value_size)
+                return None if version.kind == KIND_DELETE else load_value(self.core.engine, version.kind,
+                                                                           version.value, version.value_size)
             self.core.has_read = True
             if is_validated:
-                self.core.remember_key(&built, hash_value,
-                                       slot_of_hash(key_hash(built.data + PREFIX_BYTES, built.size - PREFIX_BYTES)))
+                self.core.remember_key(&internal_key, hash_value, slot_of_hash(
+                    key_hash(internal_key.data + PREFIX_BYTES, internal_key.size - PREFIX_BYTES)))
             return read_key(self.core.engine, self.prefix, key, self.core.snapshot_ts)
         finally:
-            key_free(&built)
+            key_free(&internal_key)
 
     def __contains__(self, key):
         return self.get(key) is not None
@@ -454,8 +453,8 @@ cdef class TransactionKeySpace:
             self.core.add_write(self.prefix, key, value)
 
     cdef int cover_own_writes(self, Key *low, Key *high) except -1:
-        """All writes of a transaction get one timestamp, and a range tombstone hides older ones only: own writes
-        inside the range are deleted one by one."""
+        """Deletes the transaction's own writes in the range one by one. They get the same timestamp as its range
+        tombstone, which hides only older versions."""
         cdef Cursor *own
         cdef int status = own_rows_cursor(self.core.writes, low.data, low.size, high.data, high.size, 0, &own)
         cdef int moved
@@ -483,8 +482,8 @@ cdef class TransactionKeySpace:
         low.data = low.storage
         high.data = high.storage
         try:
-            bound(&low, self.prefix, start, False)
-            bound(&high, self.prefix, stop, True)
+            bound_build(&low, self.prefix, start, False)
+            bound_build(&high, self.prefix, stop, True)
             self.cover_own_writes(&low, &high)
             status = write_set_add(self.core.writes, KIND_RANGE_DELETE, 0, low.data, low.size, high.data, high.size)
         finally:
@@ -499,7 +498,7 @@ cdef class TransactionKeySpace:
         cdef TransactionCore core = self.core
         cdef TransactionScan result = TransactionScan.__new__(TransactionScan)
         cdef Cursor *own = NULL
-        cdef Cursor *taken
+        cdef Cursor *source
         cdef const RangeTombstone *tombstones = NULL
         cdef RangeTombstone *hidden = NULL
         cdef size_t tombstone_count = 0
@@ -512,8 +511,8 @@ cdef class TransactionKeySpace:
         low.data = low.storage
         high.data = high.storage
         try:
-            bound(&low, self.prefix, start, False)
-            bound(&high, self.prefix, stop, True)
+            bound_build(&low, self.prefix, start, False)
+            bound_build(&high, self.prefix, stop, True)
             status = own_rows_cursor(core.writes, low.data, low.size, high.data, high.size, core.snapshot_ts + 1, &own)
             if status == 0 and write_set_count(core.writes):
                 status = write_set_tombstones(core.writes, &tombstones, &tombstone_count)
@@ -522,15 +521,15 @@ cdef class TransactionKeySpace:
             if tombstone_count:
                 hidden = copy_tombstones(tombstones, tombstone_count, core.snapshot_ts + 1, result)
             has_own = own != NULL or tombstone_count != 0
-            taken, own = own, NULL                          # open_scan owns it from here on, even when it raises
-            scan = open_scan(core.engine, self.prefix, start, stop, reverse, limit, core.snapshot_ts + 1, taken, hidden,
-                             tombstone_count)
+            source, own = own, NULL                         # open_scan owns it from here on, even when it raises
+            scan = open_scan(core.engine, self.prefix, start, stop, reverse, limit, core.snapshot_ts + 1, source,
+                             hidden, tombstone_count)
             scan.owner = core
             if has_own:
                 scan.read_over(core.writes)
             result.core, result.scan, result.prefix, result.is_reverse = core, scan, self.prefix, reverse
             if core.tracks_reads:
-                # an empty range at the end where the scan begins; it grows with each row given out
+                # start with an empty range where the scan begins; it grows with each row returned
                 result.is_tracked = True
                 if reverse:
                     status = read_set_begin_range(core.reads, high.data, high.size, high.data, high.size,
@@ -549,32 +548,32 @@ cdef class TransactionKeySpace:
         return result
 
     def own_writes(self, start=None, stop=None, size_t limit=100):
-        """Up to `limit` (key, value) that this transaction has put into start <= key < stop, in key order. Nothing
-        counts as read."""
+        """Up to `limit` (key, value) pairs that this transaction has put with start <= key < stop, in key order. They
+        are not recorded as reads."""
         cdef TransactionCore core = self.core
         cdef Cursor *own = NULL
         cdef Key low, high
         cdef bytes last = None
         cdef int moved, status
-        cdef list found = []
+        cdef list pairs = []
         core.require_open()
         low.data = low.storage
         high.data = high.storage
         try:
-            bound(&low, self.prefix, start, False)
-            bound(&high, self.prefix, stop, True)
+            bound_build(&low, self.prefix, start, False)
+            bound_build(&high, self.prefix, stop, True)
             if not write_set_may_have(core.writes, low.data, low.size, high.data, high.size):
-                return found
+                return pairs
             status = write_set_cursor(core.writes, &own)
             if status < 0:
                 raise_status(status)
             moved = own.seek(own, low.data, low.size)
-            while moved == 1 and len(found) < limit and compare_keys(own.key, own.key_size, high.data, high.size) < 0:
+            while moved == 1 and len(pairs) < limit and compare_keys(own.key, own.key_size, high.data, high.size) < 0:
                 key = own.key[PREFIX_BYTES:own.key_size]
                 if key != last:                             # the newest write of a key comes first
                     last = key
                     if own.kind != KIND_DELETE:
-                        found.append((key, load_value(core.engine, own.kind, own.value, own.value_size)))
+                        pairs.append((key, load_value(core.engine, own.kind, own.value, own.value_size)))
                 moved = own.next(own)
             if moved < 0:
                 raise_status(moved)
@@ -583,11 +582,11 @@ cdef class TransactionKeySpace:
                 own.free(own)
             key_free(&low)
             key_free(&high)
-        return found
+        return pairs
 
     def cover(self, start=None, stop=None, bint always=False):
-        """Counts start <= key < stop as read, for one who knows its rows already: at isolation "serializable", or, with
-        `always`, at any."""
+        """Records start <= key < stop as read, for a caller that already knows the rows. This applies at isolation
+        "serializable", or with `always` at any isolation."""
         cdef Key low, high
         cdef size_t range_index
         cdef int status = 0
@@ -596,8 +595,8 @@ cdef class TransactionKeySpace:
         low.data = low.storage
         high.data = high.storage
         try:
-            bound(&low, self.prefix, start, False)
-            bound(&high, self.prefix, stop, True)
+            bound_build(&low, self.prefix, start, False)
+            bound_build(&high, self.prefix, stop, True)
             if self.core.tracks_reads or always:
                 status = read_set_begin_range(self.core.reads, low.data, low.size, high.data, high.size, &range_index)
         finally:
@@ -610,18 +609,9 @@ cdef class TransactionKeySpace:
         return self.scan()
 
 
-cdef int bound(Key *out, uint8_t prefix, object given, bint is_stop) except -1:
-    if given is None:
-        out.data = out.storage
-        out.size = PREFIX_BYTES
-        out.data[0] = <char> (prefix + 1 if is_stop else prefix)
-        return 0
-    return key_build(out, prefix, given)
-
-
 cdef RangeTombstone *copy_tombstones(const RangeTombstone *tombstones, size_t count, uint64_t ts,
                                      TransactionScan scan) except NULL:
-    """The own range deletes, keys included, in memory that lives as long as `scan`, all stamped `ts`."""
+    """Copies the transaction's range deletes and their keys into memory that `scan` owns, all stamped `ts`."""
     cdef size_t needed = count * sizeof(RangeTombstone), i
     cdef RangeTombstone *copies
     cdef char *p
@@ -643,13 +633,13 @@ cdef RangeTombstone *copy_tombstones(const RangeTombstone *tombstones, size_t co
 
 
 cdef class TransactionScan:
-    """Iterator of (key, value); remembers for validation how far it was read, no further."""
+    """Iterator of (key, value); records for validation only the range that was actually read."""
 
     def __init__(self):
         raise TypeError("a TransactionScan is made by scan()")
 
     def close(self):
-        """Gives back what the scan holds."""
+        """Releases the scan's resources."""
         self.scan.close()
 
     def __iter__(self):
@@ -689,7 +679,7 @@ cdef class TransactionScan:
         return 0
 
     cdef Scan read_all(self):
-        """The scan itself, for one who reads it to its end: all of the range counts as read from now on."""
+        """The underlying scan, for a caller that reads it to its end; records the whole range as read."""
         if self.is_tracked:
             self.widen(None)
         return self.scan

@@ -26,12 +26,11 @@ class ValueFile:
     def records(self) -> Iterator[tuple[int, bytes | None, int, bool]]:
         """Yield (offset, key, value size, whether the checksum is right).
 
-        For bytes that do not even tell their sizes the key is None and the size is that of the gap up to
-        the next whole record.
+        If even a record's sizes are unreadable, the key is None and the size is the distance to the next intact record.
         """
     def verify(self) -> int:
         """Read everything; CorruptionError names the first damaged record. Returns the number of records."""
     def read(self, offset: int) -> tuple[bytes, bytes]:
         """(key, value) of the record at `offset`, checked."""
     def close(self) -> None:
-        """Close the file; again is allowed."""
+        """Close the file. Closing twice is fine."""

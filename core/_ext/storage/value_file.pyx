@@ -1,13 +1,11 @@
 """One value file, record by record: for inspection, verification and repair.
 
-Records stand one after another with nothing between them, so one damaged length hides all that
-follows. The reader finds its footing again by looking for the next place where a whole record with a
-right checksum begins; a record is taken for one only when its sizes fit the file, which random bytes
-almost never do, so that looking is cheap.
+Records follow each other without separators, so one damaged length hides all later records. The reader resynchronises
+by searching for the next position where a record with a correct checksum begins. It computes the checksum only if the
+record's sizes fit the file, which random bytes almost never do, so the search is cheap.
 
-What a crash leaves at the end of a file (part of a record whose sync never came) cannot be told from
-damage to the last record. Damage with no whole record behind it is therefore called torn: no error
-here, but an error wherever a pointer leads into it.
+A crash can leave part of an unsynced record at the end of a file, which looks like damage to the last record. Damage
+with no intact record after it therefore counts as torn: it is an error only when a pointer leads into it.
 """
 cimport cython
 from cpython.bytearray cimport PyByteArray_AS_STRING
@@ -76,7 +74,7 @@ cdef int _is_intact(FileHandle *file, const Record *record, char *chunk) noexcep
 
 # Where the next whole record begins, at `offset` or after it; `size` when there is none.
 cdef int _find_intact(FileHandle *file, uint64_t size, uint64_t offset, char *chunk, char *window,
-                      uint64_t *found) noexcept nogil:
+                      uint64_t *next_offset) noexcept nogil:
     cdef Record record
     cdef int64_t filled
     cdef int64_t i
@@ -91,10 +89,10 @@ cdef int _find_intact(FileHandle *file, uint64_t size, uint64_t offset, char *ch
                 if status < 0:
                     return status
                 if status:
-                    found[0] = record.offset
+                    next_offset[0] = record.offset
                     return OK
         offset += <uint64_t> filled - VALUE_RECORD_HEADER_BYTES + 1
-    found[0] = size
+    next_offset[0] = size
     return OK
 
 
@@ -156,8 +154,7 @@ cdef class ValueFile:
     def records(self):
         """Yield (offset, key, value size, whether the checksum is right).
 
-        For bytes that do not even tell their sizes the key is None and the size is that of the gap up to
-        the next whole record.
+        If even a record's sizes are unreadable, the key is None and the size is the distance to the next intact record.
         """
         cdef uint64_t offset = VALUE_FILE_HEADER_BYTES
         cdef uint64_t size = self.size
@@ -207,9 +204,9 @@ cdef class ValueFile:
             status = 0
         if status == 0:
             path = self.path.encode("utf-8", "surrogateescape")
-            status = fail(CORRUPTION, "no whole value record", path, offset)
+            status = fail(CORRUPTION, "no intact value record at this offset", path, offset)
         raise_status(status)
 
     def close(self):
-        """Close the file; again is allowed."""
+        """Close the file. Closing twice is fine."""
         self.file.close()

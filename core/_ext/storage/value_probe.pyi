@@ -13,13 +13,13 @@ class ValueLogProbe:
     def read(self, pointer: bytes) -> bytes:
         """The value behind a pointer."""
     def sync(self) -> None:
-        """Everything appended before is on disk."""
+        """Return when everything appended so far is on disk."""
     def roll(self) -> int:
         """End the current file; returns its number, 0 when there is none."""
     def remove(self, file_number: int) -> None:
         """Delete a file."""
     def close(self) -> None:
-        """Sync and close; again is allowed."""
+        """Sync and close. Closing twice is fine."""
     @property
     def open_count(self) -> int:
         """Files in the table of open files."""

@@ -75,7 +75,7 @@ cdef class ValueLogProbe:
         return value
 
     def sync(self):
-        """Everything appended before is on disk."""
+        """Return when everything appended so far is on disk."""
         cdef ValueLog *values = self._opened()
         cdef int status
         with nogil:
@@ -101,7 +101,7 @@ cdef class ValueLogProbe:
             raise_status(status)
 
     def close(self):
-        """Sync and close; again is allowed."""
+        """Sync and close. Closing twice is fine."""
         cdef ValueLog *values = self.values
         cdef int status = OK
         self.values = NULL

@@ -37,15 +37,15 @@ cdef int value_log_append(ValueLog *values, const char *key, size_t key_size, co
 # Syncs all files written since their last sync, and the folder when a file is new. A failed sync fails
 # this and every later sync and append with FAILED: what the disk kept is then unknown.
 cdef int value_log_sync(ValueLog *values) noexcept nogil
-# Queues a file of an earlier session to be synced: what was read from it may be in the page cache only.
+# Queues a file from before this opening to be synced: its contents may be only in the page cache.
 cdef int value_log_adopt(ValueLog *values, uint64_t file_number) noexcept nogil
 # Reads the value into `buffer` (value_size bytes) and checks its CRC; CORRUPTION names file and offset.
 cdef int value_log_read(ValueLog *values, const ValuePointer *pointer, char *buffer) noexcept nogil
 # Ends the current file: later appends go to a new one. Returns its number, 0 when there was none.
 cdef uint64_t value_log_roll(ValueLog *values) noexcept nogil
-# Appends go to this file or to later ones. Never waits for one.
+# The newest file's number; appends go to this file or to later ones. Never blocks.
 cdef uint64_t value_log_newest(ValueLog *values) noexcept nogil
-# Forgets (closes) a file and removes it; fine when it is gone already.
+# Closes and removes a file; a missing file is not an error.
 cdef int value_log_remove(ValueLog *values, uint64_t file_number) noexcept nogil
 cdef int value_log_close(ValueLog *values) noexcept nogil       # syncs, closes, frees
 

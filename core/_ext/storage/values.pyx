@@ -5,16 +5,16 @@
     000000000007.values      header | record | record | record ...      appended to, never changed
     000000000009.values      header | record                            the current file
 
-WiscKey (Lu et al., FAST 2016) separates values from keys; unlike there, each file is dropped as a
-whole when few of its bytes are still pointed to, the others having been appended anew.
+WiscKey (Lu et al., FAST 2016) separates values from keys. Unlike in WiscKey, a file is dropped as a whole once few of
+its bytes are live, after those have been appended again.
 
-Order of things, so that a pointer never outlives its value: append, then value_log_sync, and only
-then may a synced log record or an installed table hold the pointer. A file never takes a number
-whose file exists, whatever the caller's counter says after a crash: it could still be pointed to.
+A fixed order ensures that a pointer never outlives its value: append, then value_log_sync, and only then may a synced
+log record or an installed table hold the pointer. A new file never takes the number of an existing file, whatever the
+caller's counter says after a crash, since pointers to that file may remain.
 
-Locks, taken in this order: sync_mutex (one sync at a time), append_mutex (the current file and the
-queue of unsynced files), table_mutex (open files). An open file is counted: the table, the writer,
-the queue and each reader hold one reference, and the last one to let go closes it.
+Locks, taken in this order: sync_mutex (one sync at a time), append_mutex (the current file and the queue of unsynced
+files), table_mutex (open files). Open files are reference-counted: the table, the writer, the queue and each reader
+hold one reference, and the last release closes the file.
 """
 from libc.stdint cimport UINT32_MAX, uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -32,7 +32,7 @@ from .status cimport (CORRUPTION, FAILED, NEWER_FORMAT, NO_MEMORY, NO_OFFSET, NO
                       error_detail, fail)
 
 cdef enum:
-    OPEN_FILES_MAX = 64              # in the table; a file in use that drops out of it stays open until let go
+    OPEN_FILES_MAX = 64              # in the table; an evicted file stays open while it is in use
     COPIED_RECORD_BYTES = 65536      # records up to this size are put together and written at once
     NUMBER_TEXT_BYTES = 32           # "/000000000007.values" and larger numbers
 
@@ -52,7 +52,7 @@ cdef struct ValueLog:
     next_file_number number
     void *context
     uint32_t failed                  # atomic; a sync failed
-    uint64_t newest                  # atomic; the file that was begun last
+    uint64_t newest                  # atomic; the number of the newest file
     mutex_t sync_mutex
     mutex_t append_mutex             # guards what follows, up to the next mutex
     OpenFile *current                # NULL: the next append starts a file
@@ -118,8 +118,8 @@ cdef OpenFile *_take_out(ValueLog *values, uint32_t index) noexcept nogil:
     return file
 
 
-# Puts a handle into the table, which takes it over, in place of the file least recently used. When
-# another thread has put one of the same number there, that one is used. A reference for the caller.
+# Puts a handle into the table, which takes it over, evicting the least recently used file. If another thread has
+# already added the same file, that entry is used. The caller receives a reference.
 cdef int _put_in(ValueLog *values, uint64_t number, FileHandle *handle, OpenFile **out) noexcept nogil:
     cdef OpenFile *unused = NULL
     cdef OpenFile *file = <OpenFile *> calloc(1, sizeof(OpenFile))
@@ -153,7 +153,7 @@ cdef int _put_in(ValueLog *values, uint64_t number, FileHandle *handle, OpenFile
 
 cdef int _open(ValueLog *values, uint64_t number, OpenFile **out) noexcept nogil:
     cdef FileHandle *handle = NULL
-    cdef uint64_t found_number = 0
+    cdef uint64_t header_number = 0
     cdef char *path
     cdef int status
     mutex_lock(&values.table_mutex)
@@ -166,9 +166,9 @@ cdef int _open(ValueLog *values, uint64_t number, OpenFile **out) noexcept nogil
         return NO_MEMORY
     status = fs_open(values.fs, path, OPEN_READ, &handle)
     if status >= 0:
-        status = value_header_check(handle, &found_number)
-        if status >= 0 and found_number != number:
-            status = fail(CORRUPTION, "the file's header tells another number than its name", path, 16)
+        status = value_header_check(handle, &header_number)
+        if status >= 0 and header_number != number:
+            status = fail(CORRUPTION, "the number in the file's header differs from its name", path, 16)
         if status < 0:
             file_close(handle)
     free(path)
@@ -201,7 +201,7 @@ cdef int value_header_check(FileHandle *file, uint64_t *number) noexcept nogil:
     if memcmp(header, <const char *> b"PHANTVAL", 8) != 0:
         return fail(CORRUPTION, "not a value file", file.path, 0)
     if get_u32(header + 24) != crc32c(0, header, 24):
-        return fail(CORRUPTION, "checksum of a value file's header", file.path, 24)
+        return fail(CORRUPTION, "checksum of a value file's header does not match", file.path, 24)
     if get_u32(header + 8) > VALUE_FORMAT_VERSION or get_u32(header + 12) != 0:
         return fail(NEWER_FORMAT, "value file of a newer version", file.path, 8)
     number[0] = get_u64(header + 16)
@@ -247,7 +247,7 @@ cdef int value_log_close(ValueLog *values) noexcept nogil:
     return status
 
 
-# ---- appending; what begins with an underscore runs under append_mutex
+# ---- appending; the functions with an underscore run under append_mutex
 
 cdef void _enqueue(ValueLog *values, OpenFile *file) noexcept nogil:
     if file.queued:
@@ -279,7 +279,7 @@ cdef uint64_t _end_current(ValueLog *values) noexcept nogil:
     return number
 
 
-# The path for a number of which there is no file.
+# Finds a number that no existing file has, and its path.
 cdef int _free_number(ValueLog *values, uint64_t *number, char **path) noexcept nogil:
     cdef FileHandle *handle
     cdef int status
@@ -326,7 +326,7 @@ cdef int _start_file(ValueLog *values) noexcept nogil:
     return OK
 
 
-# The record in two parts: `head`, which may be all of it, and what is left of the value.
+# Appends a record in two parts: `head`, which may be the whole record, and the rest of the value.
 cdef int _append(ValueLog *values, const char *head, size_t head_size, const char *value, size_t value_size,
                  ValuePointer *out) noexcept nogil:
     cdef uint64_t size = <uint64_t> head_size + value_size
@@ -345,7 +345,7 @@ cdef int _append(ValueLog *values, const char *head, size_t head_size, const cha
     status = file_pwrite(values.current.file, head, head_size, values.current_end)
     if status >= 0 and value_size:
         status = file_pwrite(values.current.file, value, value_size, values.current_end + head_size)
-    if status < 0:                   # what was written of it must not stay as a tail
+    if status < 0:                   # a partial record must not remain as a tail
         detail = error_detail()[0]
         if file_truncate(values.current.file, values.current_end) < 0:
             _end_current(values)
@@ -397,8 +397,8 @@ cdef uint64_t value_log_newest(ValueLog *values) noexcept nogil:
 
 # ---- syncing
 
-# The files queued now, and the folder. Appends go on meanwhile: a file that is written to after it
-# left the queue enters it again, behind.
+# Syncs the files queued now, and the folder. Appends continue meanwhile: a file that is written after it left the queue
+# enters it again at the end.
 cdef int _sync_queued(ValueLog *values) noexcept nogil:
     cdef OpenFile *file
     cdef uint32_t count
@@ -463,17 +463,17 @@ cdef int _read(FileHandle *file, const ValuePointer *pointer, char *buffer) noex
     cdef uint64_t start = pointer.offset + VALUE_RECORD_HEADER_BYTES + pointer.key_size
     cdef int status
     if pointer.offset < VALUE_FILE_HEADER_BYTES or start < pointer.offset or start + pointer.value_size < start:
-        return fail(CORRUPTION, "a value pointer out of bounds", file.path, pointer.offset)
+        return fail(CORRUPTION, "a value pointer is out of bounds", file.path, pointer.offset)
     status = file_pread_exact(file, header, VALUE_RECORD_HEADER_BYTES, pointer.offset)
     if status < 0:
         return status
     if get_u32(header + 4) != pointer.key_size or get_u64(header + 8) != pointer.value_size:
-        return fail(CORRUPTION, "a value record has other sizes than its pointer", file.path, pointer.offset)
+        return fail(CORRUPTION, "a value record's sizes differ from its pointer's", file.path, pointer.offset)
     status = file_pread_exact(file, buffer, pointer.value_size, start)
     if status < 0:
         return status
     if crc32c(0, buffer, pointer.value_size) != pointer.crc:
-        return fail(CORRUPTION, "checksum of a value", file.path, pointer.offset)
+        return fail(CORRUPTION, "checksum of a value does not match", file.path, pointer.offset)
     return OK
 
 

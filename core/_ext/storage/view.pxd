@@ -1,9 +1,9 @@
-# A view: all places a key may live at one moment, newest first. Immutable; replaced as a whole.
+# A view: all memtables and tables at one moment, newest first. Immutable; replaced as a whole.
 #
 #   partition p:  memtables (active, then immutable) -> level-0 tables -> level 1 -> ... -> bottom
 #
-# A reader takes the engine's current view inside the read guard (or retains it for longer); every
-# version of a key in an earlier place is newer than all its versions in later places.
+# A reader takes the engine's current view inside the read guard, or retains it for longer. Every version of a key in an
+# earlier source is newer than all its versions in later sources.
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
@@ -40,14 +40,14 @@ cdef int view_gather_tombstones(View *view) noexcept nogil             # fills `
 
 # Point read; the caller is inside the guard. 1: `out` holds a live value (KIND_PUT or KIND_POINTER),
 # 0: there is none at `snapshot`, BUSY: needs a disk read and may_block is false.
-cdef int view_get(View *view, uint32_t partition, const char *key, size_t key_size, uint64_t hash_value,
+cdef int view_get(View *view, uint32_t partition_index, const char *key, size_t key_size, uint64_t hash_value,
                   uint64_t snapshot, bint may_block, Found *out) noexcept nogil
-# Brings closer to the processor what view_get of this key will touch; step 0, 1, 2 in turn, each for
-# all keys of a group before the next.
-cdef void view_prefetch(View *view, uint32_t partition, const char *key, size_t key_size, uint64_t hash_value,
+# Prefetches the memory that view_get will touch for this key. Run steps 0, 1 and 2 in turn, each for all keys of a
+# group before the next.
+cdef void view_prefetch(View *view, uint32_t partition_index, const char *key, size_t key_size, uint64_t hash_value,
                         int step) noexcept nogil
 # Both inside the guard. 1: a version or covering tombstone newer than `since` exists for the key; BUSY as above.
-cdef int view_changed_key(View *view, uint32_t partition, const char *key, size_t key_size, uint64_t hash_value,
+cdef int view_changed_key(View *view, uint32_t partition_index, const char *key, size_t key_size, uint64_t hash_value,
                           uint64_t since, bint may_block) noexcept nogil
 # 1: a version or tombstone newer than `since` exists in [start, stop) of any partition; stop NULL: open.
 cdef int view_changed_range(View *view, const char *start, size_t start_size, const char *stop, size_t stop_size,

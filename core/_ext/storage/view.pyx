@@ -1,8 +1,8 @@
 """Views: where the versions of a key live, from newest to oldest, and how a read walks them.
 
-A point read asks each place in turn and stops at the first that has a version its snapshot may see;
-the fingerprint lines of all candidate tables are requested from memory before the first is looked at,
-so that their cache misses overlap. A range read merges one cursor per place.
+A point read asks each memtable and table in turn, and stops at the first that has a version visible to its snapshot.
+The fingerprint buckets of all candidate tables are prefetched first, so that their cache misses overlap. A range read
+merges one cursor per source.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -73,7 +73,7 @@ cdef Table **_copy_tables(Table **tables, uint32_t count) noexcept nogil:
 
 
 cdef int _copy_partition(const Partition *source, Partition *target, Memtable *front) noexcept nogil:
-    """Fills an empty `target`; counts are raised only for what holds references, so release stays right."""
+    """Fills an empty `target`. Counts cover only retained entries, so that a partial copy can be released."""
     cdef uint32_t i, extra = 1 if front != NULL else 0
     target.memtables = <Memtable **> malloc((source.memtable_count + 1) * sizeof(Memtable *))
     if target.memtables == NULL:
@@ -185,7 +185,7 @@ cdef int _find_version(Partition *partition, const char *key, size_t key_size, u
     cdef Table *of_level[MAX_LEVELS]
     cdef Table *table
     cdef uint32_t i
-    cdef int found
+    cdef int status
     for i in range(partition.memtable_count):
         memtable_prefetch(partition.memtables[i], hash_value)
     for i in range(partition.level0_count):
@@ -201,15 +201,15 @@ cdef int _find_version(Partition *partition, const char *key, size_t key_size, u
     for i in range(partition.level0_count):
         table = partition.level0[i]
         if table.min_ts <= snapshot and _in_bounds(table, key, key_size):
-            found = table_get(table, key, key_size, hash_value, snapshot, may_block, out)
-            if found != 0:
-                return found
+            status = table_get(table, key, key_size, hash_value, snapshot, may_block, out)
+            if status != 0:
+                return status
     for i in range(partition.level_count):
         table = of_level[i]
         if table != NULL and table.min_ts <= snapshot:
-            found = table_get(table, key, key_size, hash_value, snapshot, may_block, out)
-            if found != 0:
-                return found
+            status = table_get(table, key, key_size, hash_value, snapshot, may_block, out)
+            if status != 0:
+                return status
     return 0
 
 
@@ -220,18 +220,18 @@ cdef inline void _prefetch_table(Table *table, uint64_t hash_value, int step) no
         table_prefetch_entry(table, hash_value, step == 2)
 
 
-cdef void view_prefetch(View *view, uint32_t partition, const char *key, size_t key_size, uint64_t hash_value,
+cdef void view_prefetch(View *view, uint32_t partition_index, const char *key, size_t key_size, uint64_t hash_value,
                         int step) noexcept nogil:
-    cdef Partition *place = &view.partitions[partition]
+    cdef Partition *partition = &view.partitions[partition_index]
     cdef Table *table
     cdef uint32_t i
     if step == 0:
-        for i in range(place.memtable_count):
-            memtable_prefetch(place.memtables[i], hash_value)
-    for i in range(place.level0_count):
-        _prefetch_table(place.level0[i], hash_value, step)
-    for i in range(place.level_count):
-        table = _table_of_level(&place.levels[i], key, key_size)
+        for i in range(partition.memtable_count):
+            memtable_prefetch(partition.memtables[i], hash_value)
+    for i in range(partition.level0_count):
+        _prefetch_table(partition.level0[i], hash_value, step)
+    for i in range(partition.level_count):
+        table = _table_of_level(&partition.levels[i], key, key_size)
         if table != NULL:
             _prefetch_table(table, hash_value, step)
 
@@ -264,44 +264,44 @@ cdef inline bint _has_tombstones(View *view, Partition *partition) noexcept nogi
     return False
 
 
-cdef int view_get(View *view, uint32_t partition, const char *key, size_t key_size, uint64_t hash_value,
+cdef int view_get(View *view, uint32_t partition_index, const char *key, size_t key_size, uint64_t hash_value,
                   uint64_t snapshot, bint may_block, Found *out) noexcept nogil:
-    cdef Partition *place = &view.partitions[partition]
-    cdef int found = _find_version(place, key, key_size, hash_value, snapshot, may_block, out)
-    if found <= 0:
-        return found
+    cdef Partition *partition = &view.partitions[partition_index]
+    cdef int status = _find_version(partition, key, key_size, hash_value, snapshot, may_block, out)
+    if status <= 0:
+        return status
     if out.kind == KIND_DELETE:
         return 0
-    if _has_tombstones(view, place) and _covering(view, place, key, key_size, snapshot) > out.ts:
+    if _has_tombstones(view, partition) and _covering(view, partition, key, key_size, snapshot) > out.ts:
         return 0
     return 1
 
 
-cdef int view_changed_key(View *view, uint32_t partition, const char *key, size_t key_size, uint64_t hash_value,
+cdef int view_changed_key(View *view, uint32_t partition_index, const char *key, size_t key_size, uint64_t hash_value,
                           uint64_t since, bint may_block) noexcept nogil:
-    cdef Partition *place = &view.partitions[partition]
+    cdef Partition *partition = &view.partitions[partition_index]
     cdef Table *table
-    cdef Found found
+    cdef Found version
     cdef uint32_t i
     cdef int status
-    cdef uint64_t always = <uint64_t> -1
-    for i in range(place.memtable_count):
-        if relaxed_u64(&place.memtables[i].max_ts) > since:
-            if memtable_get(place.memtables[i], key, key_size, hash_value, always, &found) and found.ts > since:
+    cdef uint64_t latest = <uint64_t> -1
+    for i in range(partition.memtable_count):
+        if relaxed_u64(&partition.memtables[i].max_ts) > since:
+            if memtable_get(partition.memtables[i], key, key_size, hash_value, latest, &version) and version.ts > since:
                 return 1
-    for i in range(place.level0_count):
-        table = place.level0[i]
+    for i in range(partition.level0_count):
+        table = partition.level0[i]
         if table.max_ts > since and _in_bounds(table, key, key_size):
-            status = table_get(table, key, key_size, hash_value, always, may_block, &found)
-            if status < 0 or (status == 1 and found.ts > since):
+            status = table_get(table, key, key_size, hash_value, latest, may_block, &version)
+            if status < 0 or (status == 1 and version.ts > since):
                 return status
-    for i in range(place.level_count):
-        table = _table_of_level(&place.levels[i], key, key_size)
+    for i in range(partition.level_count):
+        table = _table_of_level(&partition.levels[i], key, key_size)
         if table != NULL and table.max_ts > since:
-            status = table_get(table, key, key_size, hash_value, always, may_block, &found)
-            if status < 0 or (status == 1 and found.ts > since):
+            status = table_get(table, key, key_size, hash_value, latest, may_block, &version)
+            if status < 0 or (status == 1 and version.ts > since):
                 return status
-    return _has_tombstones(view, place) and _covering(view, place, key, key_size, always) > since
+    return _has_tombstones(view, partition) and _covering(view, partition, key, key_size, latest) > since
 
 
 cdef bint _overlaps(const char *a_start, size_t a_start_size, const char *a_stop, size_t a_stop_size,
@@ -343,29 +343,30 @@ cdef int _changed_table(Table *table, const char *start, size_t start_size, cons
 
 cdef int _changed_tombstone(const RangeTombstone *tombstones, size_t count, const char *start, size_t start_size,
                             const char *stop, size_t stop_size, uint64_t since) noexcept nogil:
-    cdef const RangeTombstone *one
+    cdef const RangeTombstone *tombstone
     cdef size_t i
     for i in range(count):
-        one = tombstones + i
-        if (one.ts > since and compare_keys(one.start, one.start_size, one.stop, one.stop_size) < 0    # not empty
-                and _overlaps(one.start, one.start_size, one.stop, one.stop_size, start, start_size, stop, stop_size,
-                              False)):
+        tombstone = tombstones + i
+        if (tombstone.ts > since
+                and compare_keys(tombstone.start, tombstone.start_size, tombstone.stop, tombstone.stop_size) < 0
+                and _overlaps(tombstone.start, tombstone.start_size, tombstone.stop, tombstone.stop_size, start,
+                              start_size, stop, stop_size, False)):
             return 1
     return 0
 
 
 cdef int view_changed_range(View *view, const char *start, size_t start_size, const char *stop, size_t stop_size,
                             uint64_t since) noexcept nogil:
-    cdef Partition *place
+    cdef Partition *partition
     cdef Memtable *memtable
     cdef uint32_t i, j, k
     cdef int changed
     if stop != NULL and compare_keys(start, start_size, stop, stop_size) >= 0:
-        return 0                     # nothing was read of it: not even a tombstone around it matters
+        return 0                     # an empty range cannot change, even under a tombstone
     for i in range(view.partition_count):
-        place = &view.partitions[i]
-        for j in range(place.memtable_count):
-            memtable = place.memtables[j]
+        partition = &view.partitions[i]
+        for j in range(partition.memtable_count):
+            memtable = partition.memtables[j]
             if relaxed_u64(&memtable.max_ts) > since and memtable.entry_count:
                 changed = _changed_in(memtable_cursor(memtable), start, start_size, stop, stop_size, since)
                 if changed != 0:
@@ -373,13 +374,13 @@ cdef int view_changed_range(View *view, const char *start, size_t start_size, co
             if memtable.tombstone_count and _changed_tombstone(memtable.tombstones, memtable.tombstone_count,
                                                                start, start_size, stop, stop_size, since):
                 return 1
-        for j in range(place.level0_count):
-            changed = _changed_table(place.level0[j], start, start_size, stop, stop_size, since)
+        for j in range(partition.level0_count):
+            changed = _changed_table(partition.level0[j], start, start_size, stop, stop_size, since)
             if changed != 0:
                 return changed
-        for j in range(place.level_count):
-            for k in range(place.levels[j].count):
-                changed = _changed_table(place.levels[j].tables[k], start, start_size, stop, stop_size, since)
+        for j in range(partition.level_count):
+            for k in range(partition.levels[j].count):
+                changed = _changed_table(partition.levels[j].tables[k], start, start_size, stop, stop_size, since)
                 if changed != 0:
                     return changed
     return _changed_tombstone(view.tombstones, view.tombstone_count, start, start_size, stop, stop_size, since)
@@ -427,25 +428,25 @@ cdef int _level_source(Level *level, const char *start, size_t start_size, const
 
 cdef int view_sources(View *view, const char *start, size_t start_size, const char *stop, size_t stop_size,
                       uint64_t oldest_ts, uint32_t fill_cache, size_t readahead_bytes, Cursor **out) noexcept nogil:
-    cdef Partition *place
+    cdef Partition *partition
     cdef Level single
     cdef size_t count = 0
     cdef uint32_t i, j
     for i in range(view.partition_count):
-        place = &view.partitions[i]
-        for j in range(place.memtable_count):
-            if place.memtables[j].entry_count and relaxed_u64(&place.memtables[j].max_ts) >= oldest_ts:
-                if _add_source(memtable_cursor(place.memtables[j]), out, &count) < 0:
+        partition = &view.partitions[i]
+        for j in range(partition.memtable_count):
+            if partition.memtables[j].entry_count and relaxed_u64(&partition.memtables[j].max_ts) >= oldest_ts:
+                if _add_source(memtable_cursor(partition.memtables[j]), out, &count) < 0:
                     return NO_MEMORY
-        for j in range(place.level0_count):
+        for j in range(partition.level0_count):
             single.count = 1
-            single.tables = &place.level0[j]
+            single.tables = &partition.level0[j]
             if _level_source(&single, start, start_size, stop, stop_size, oldest_ts, fill_cache, readahead_bytes,
                              out, &count) < 0:
                 return NO_MEMORY
-        for j in range(place.level_count):
-            if _level_source(&place.levels[j], start, start_size, stop, stop_size, oldest_ts, fill_cache, readahead_bytes,
-                             out, &count) < 0:
+        for j in range(partition.level_count):
+            if _level_source(&partition.levels[j], start, start_size, stop, stop_size, oldest_ts, fill_cache,
+                             readahead_bytes, out, &count) < 0:
                 return NO_MEMORY
     return <int> count
 
@@ -453,7 +454,7 @@ cdef int view_sources(View *view, const char *start, size_t start_size, const ch
 cdef int view_tombstones(View *view, RangeTombstone **out, size_t *count) noexcept nogil:
     cdef size_t total = view.tombstone_count, filled = 0
     cdef Memtable *memtable
-    cdef uint32_t i, j, here
+    cdef uint32_t i, j, copied
     out[0] = NULL
     count[0] = 0
     for i in range(view.partition_count):
@@ -469,11 +470,11 @@ cdef int view_tombstones(View *view, RangeTombstone **out, size_t *count) noexce
     for i in range(view.partition_count):
         for j in range(view.partitions[i].memtable_count):
             memtable = view.partitions[i].memtables[j]
-            here = load_u32(&memtable.tombstone_count)     # a writer may add more meanwhile: never past `total`
-            if here > total - filled:
-                here = <uint32_t> (total - filled)
-            if here:
-                memcpy(&out[0][filled], memtable.tombstones, here * sizeof(RangeTombstone))
-                filled += here
+            copied = load_u32(&memtable.tombstone_count)   # a writer may add more meanwhile: never past `total`
+            if copied > total - filled:
+                copied = <uint32_t> (total - filled)
+            if copied:
+                memcpy(&out[0][filled], memtable.tombstones, copied * sizeof(RangeTombstone))
+                filled += copied
     count[0] = filled
     return 0

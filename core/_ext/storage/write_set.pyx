@@ -1,10 +1,9 @@
 """The own writes of one transaction: appended for commit, indexed for reading one's own writes.
 
-Until it commits, a transaction's writes are nobody else's business, so they live in plain memory in
-two forms. The *payload* is the encoded batch of batch.pxd in call order; commit hands it to the log
-as it stands. The *index* is a memtable over the same operations, in which the sequence number of an
-operation takes the place of the commit timestamp; it exists only if the transaction asks for what
-it wrote. (RocksDB keeps the same pair as `WriteBatchWithIndex`, but indexes at every write.)
+A transaction's writes are private until it commits, so they live in plain memory, in two forms. The *payload* is the
+encoded batch of batch.pxd in call order; commit hands it to the log unchanged. The *index* is a memtable over the same
+operations, with sequence numbers in place of commit timestamps; it exists only if the transaction reads its own writes.
+(RocksDB keeps the same pair as `WriteBatchWithIndex`, but indexes at every write.)
 
     add ------> payload            get  few operations: walk the payload, the last match counts
                    |                    more: catch up the index, ask it
@@ -12,15 +11,14 @@ it wrote. (RocksDB keeps the same pair as `WriteBatchWithIndex`, but indexes at 
                    v               rollback   cut the payload; remember what the index has of it
                  index
 
-Catching up inserts the operations that came since the last time. When the index is full, a larger one is
-built from the payload and the old one is released; cursors keep the old one alive. A rollback cuts the payload and
-leaves the index: what it took back is told by sequence numbers, which are not given again, so that a transaction that
-goes back often does not build its index as often.
-What does not fit into memory goes to disk as a run, sorted by the index; payload and index begin anew. The payload
-keeps what is asked for at each write, range deletes and the largest keys.
+Catching up inserts the operations added since the last time. When the index is full, a larger one is built from the
+payload; cursors keep the old one alive. A rollback cuts the payload but keeps the index, and records the undone
+sequence numbers, which are never reused; so frequent rollbacks do not rebuild the index each time. When memory is full,
+the writes spill to disk as a run, sorted by the index, and payload and index start again. The payload keeps only what
+each write consults: range deletes and the largest keys.
 
-Reads of single keys need its hash table only: it is put in order when the first cursor is made. Many transactions never
-ask for one: what they scan is an index or a table that they have not written.
+Point reads need only the index's hash table, so the index is sorted when the first cursor is made. Many transactions
+never make one, because they scan only tables and indexes that they have not written.
 """
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -34,7 +32,7 @@ from .census cimport WRITE_SET, count_birth, count_death
 from .cursor cimport Cursor, Found, RangeTombstone, compare_keys
 from .gaps cimport gaps_clear, gaps_cut, gaps_free
 from .hashing cimport key_hash, slot_of_hash
-from .interpreter cimport PyThreadState, give_lock, return_lock
+from .interpreter cimport PyThreadState, release_gil, restore_gil
 from .memtable cimport (memtable_add_tombstone, memtable_cursor, memtable_defer_order, memtable_get, memtable_insert,
                         memtable_new, memtable_release, memtable_restore_order)
 from .merge cimport covering_tombstone
@@ -42,7 +40,7 @@ from .runs cimport RunFolder, Runs, runs_add, runs_cursor, runs_free, runs_get, 
 from .status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
 
 cdef uint64_t LAST_SEQUENCE = <uint64_t> 0xFFFFFFFFFFFFFFFF
-cdef size_t MOST_KEPT_BYTES = 65536                          # by write_set_clear
+cdef size_t MAX_REUSED_BYTES = 65536                         # by write_set_clear
 cdef size_t FIRST_PAYLOAD_BYTES = 256
 cdef size_t FIELD_BYTES_MAX = <size_t> 0xFFFFFFFF        # sizes in an operation have 32 bits
 cdef uint64_t INDEX_BYTES_MAX = <uint64_t> 1 << 35       # what a memtable can address
@@ -85,7 +83,7 @@ cdef void write_set_free(WriteSet *write_set) noexcept nogil:
 
 cdef bint write_set_clear(WriteSet *write_set) noexcept nogil:
     if (write_set.index != NULL or write_set.gaps != NULL or write_set.runs != NULL
-            or write_set.payload_capacity > MOST_KEPT_BYTES):
+            or write_set.payload_capacity > MAX_REUSED_BYTES):
         return False
     write_set.payload_size = write_set.operation_count = write_set.area_count = 0
     write_set.last_sequence = write_set.step_count = 0
@@ -144,7 +142,7 @@ cdef int _reserve_payload(WriteSet *write_set, size_t more) noexcept nogil:
     return OK
 
 
-# What a key begins with, as a number in the order of keys.
+# A key's prefix, as a number that sorts like the keys.
 cdef inline uint64_t _area(const char *key, size_t key_size) noexcept nogil:
     cdef uint64_t area = 0
     cdef size_t i
@@ -153,7 +151,7 @@ cdef inline uint64_t _area(const char *key, size_t key_size) noexcept nogil:
     return area
 
 
-# `offset`: of the key in the payload. The area that was noted last is looked at first: keys come in its order.
+# `offset` is the key's in the payload. The search starts at the newest area, which is the likeliest.
 cdef inline void _note_area(WriteSet *write_set, const char *key, size_t key_size, size_t offset) noexcept nogil:
     cdef uint64_t area = _area(key, key_size)
     cdef uint32_t i = write_set.area_count
@@ -188,7 +186,7 @@ cdef bint write_set_is_behind(const WriteSet *write_set, const char *key, size_t
 cdef bint write_set_may_have(const WriteSet *write_set, const char *start, size_t start_size, const char *stop,
                              size_t stop_size) noexcept nogil:
     cdef uint64_t first = _area(start, start_size), last = _area(stop, stop_size)
-    # a key that begins as `stop` does is behind it, unless one of them goes on with more zeros than the other
+    # a key in the area of `stop` is not before it, unless `stop` is longer than the area or ends in a zero byte
     cdef bint reaches_last = stop_size > WRITE_SET_AREA_BYTES or stop_size == 0 or stop[stop_size - 1] == 0
     cdef uint32_t i
     if write_set.area_count > WRITE_SET_AREAS:
@@ -209,7 +207,7 @@ cdef int write_set_add(WriteSet *write_set, int kind, uint32_t slot, const char 
     if key_size > FIELD_BYTES_MAX or value_size > FIELD_BYTES_MAX:
         return _fail_too_large(write_set)
     size = operation_size(key_size, value_size)
-    left -= _charged_bytes(write_set)            # what was added before kept to the limit
+    left -= _charged_bytes(write_set)            # earlier writes stayed within the limit
     if left < size + WRITE_SET_OPERATION_BYTES:
         status = _spill(write_set) if write_set.folder != NULL and write_set.operation_count else OK
         if status < 0:
@@ -240,7 +238,7 @@ cdef int _fail_payload() noexcept nogil:
     return fail(CORRUPTION, "the transaction's own writes cannot be read back", NULL, <uint64_t> NO_OFFSET)
 
 
-# A walk over the payload: where it is, the sequence number of the operation that it read last, and the next step.
+# A walk over the payload: its position, the sequence number of the last operation read, and the next step.
 cdef struct Walk:
     const char *p
     uint64_t sequence
@@ -285,7 +283,7 @@ cdef int _index_rest(WriteSet *write_set) noexcept nogil:
         write_set.indexed_sequence, write_set.indexed_steps = walk.sequence, walk.step
 
 
-# Brings the index up to date, making it, or another one, where needed.
+# Brings the index up to date, creating or enlarging it if needed.
 cdef int _catch_up(WriteSet *write_set) noexcept nogil:
     cdef uint64_t capacity = WRITE_SET_FIRST_INDEX_BYTES
     cdef int status = TOO_LARGE
@@ -310,12 +308,12 @@ cdef int _catch_up(WriteSet *write_set) noexcept nogil:
 cdef int _get_by_walk(const WriteSet *write_set, const char *key, size_t key_size, Found *out) noexcept nogil:
     cdef Operation operation
     cdef Walk walk
-    cdef int found = 0, status
+    cdef int is_written = 0, status
     walk.p, walk.sequence, walk.step = write_set.payload, 0, 0
     while True:
         status = _walk(write_set, &walk, &operation)
         if status <= 0:
-            return status if status < 0 else found
+            return status if status < 0 else is_written
         if operation.kind == KIND_RANGE_DELETE:
             if (compare_keys(operation.key, operation.key_size, key, key_size) > 0
                     or compare_keys(key, key_size, operation.value, operation.value_size) >= 0):
@@ -328,64 +326,64 @@ cdef int _get_by_walk(const WriteSet *write_set, const char *key, size_t key_siz
         out.ts = walk.sequence
         out.value = operation.value
         out.value_size = operation.value_size
-        found = 1
+        is_written = 1
 
 
-# As memtable_get, but for what was rolled back.
+# Like memtable_get, but skips rolled-back writes.
 cdef int _get_by_index(WriteSet *write_set, const char *key, size_t key_size, uint64_t hash_value,
                        Found *out) noexcept nogil:
     cdef uint64_t newest = LAST_SEQUENCE
-    cdef size_t place
-    cdef int found
+    cdef size_t interval
+    cdef int status
     while True:
-        found = memtable_get(write_set.index, key, key_size, hash_value, newest, out)
-        place = undone_place(write_set.undone, write_set.undone_count, out.ts) if found == 1 else 0
-        if place == 0:
-            return found
-        newest = write_set.undone[place - 1].after
+        status = memtable_get(write_set.index, key, key_size, hash_value, newest, out)
+        interval = undone_interval(write_set.undone, write_set.undone_count, out.ts) if status == 1 else 0
+        if interval == 0:
+            return status
+        newest = write_set.undone[interval - 1].after
         if newest == 0:
             return 0
-        if write_set.index.deferred:                        # until then it knows the newest version only
-            found = memtable_restore_order(write_set.index)
-            if found < 0:
-                return found
+        if write_set.index.deferred:                        # an unsorted index finds only the newest version
+            status = memtable_restore_order(write_set.index)
+            if status < 0:
+                return status
 
 
 cdef int _get_by_runs(WriteSet *write_set, const char *key, size_t key_size, uint64_t hash_value,
                       Found *out) noexcept nogil:
     cdef uint64_t newest = LAST_SEQUENCE
-    cdef size_t place = 1
-    cdef int found = 0
-    cdef PyThreadState *state = give_lock()
-    while place:
-        found = runs_get(write_set.runs, key, key_size, hash_value, newest, out)
-        place = undone_place(write_set.undone, write_set.undone_count, out.ts) if found == 1 else 0
-        if place:
-            newest = write_set.undone[place - 1].after
-    return_lock(state)
-    return found
+    cdef size_t interval = 1
+    cdef int status = 0
+    cdef PyThreadState *state = release_gil()
+    while interval:
+        status = runs_get(write_set.runs, key, key_size, hash_value, newest, out)
+        interval = undone_interval(write_set.undone, write_set.undone_count, out.ts) if status == 1 else 0
+        if interval:
+            newest = write_set.undone[interval - 1].after
+    restore_gil(state)
+    return status
 
 
 cdef int write_set_get(WriteSet *write_set, const char *key, size_t key_size, uint64_t hash_value,
                        Found *out) noexcept nogil:
     cdef uint64_t deleted_at
-    cdef int found
+    cdef int status
     if write_set.operation_count <= WRITE_SET_LINEAR_OPERATIONS and write_set.runs == NULL:
         return _get_by_walk(write_set, key, key_size, out)
     if write_set_is_behind(write_set, key, key_size):
         return 0
-    found = _catch_up(write_set)
-    if found < 0:
-        return found
-    found = _get_by_index(write_set, key, key_size, hash_value, out)
-    if found == 0 and write_set.runs != NULL:
-        found = _get_by_runs(write_set, key, key_size, hash_value, out)
-    if found < 0 or write_set.index.tombstone_count == 0:
-        return found
+    status = _catch_up(write_set)
+    if status < 0:
+        return status
+    status = _get_by_index(write_set, key, key_size, hash_value, out)
+    if status == 0 and write_set.runs != NULL:
+        status = _get_by_runs(write_set, key, key_size, hash_value, out)
+    if status < 0 or write_set.index.tombstone_count == 0:
+        return status
     deleted_at = covering_tombstone(write_set.index.tombstones, write_set.index.tombstone_count, key, key_size,
                                     LAST_SEQUENCE)
-    if deleted_at == 0 or (found and out.ts > deleted_at):
-        return found
+    if deleted_at == 0 or (status and out.ts > deleted_at):
+        return status
     out.kind = KIND_DELETE
     out.ts = deleted_at
     out.value = NULL
@@ -420,7 +418,7 @@ cdef int _append(WriteSet *write_set, const Operation *operation) noexcept nogil
     return status
 
 
-# Of the operations that are in a run now the payload keeps the range deletes and the largest keys.
+# Removes the spilled operations from the payload, except range deletes and the largest keys.
 cdef int _forget_spilled(WriteSet *write_set) noexcept nogil:
     cdef WriteSet old = write_set[0]
     cdef Operation operation
@@ -456,7 +454,7 @@ cdef int _forget_spilled(WriteSet *write_set) noexcept nogil:
 
 
 cdef int _spill(WriteSet *write_set) noexcept nogil:
-    cdef PyThreadState *state = give_lock()
+    cdef PyThreadState *state = release_gil()
     cdef Cursor *source = NULL
     cdef int status = _catch_up(write_set)
     if write_set.runs == NULL and status == OK:
@@ -474,7 +472,7 @@ cdef int _spill(WriteSet *write_set) noexcept nogil:
         status = _forget_spilled(write_set)
     if status >= 0:
         status = runs_join(write_set.runs, write_set.folder)
-    return_lock(state)
+    restore_gil(state)
     return status
 
 
@@ -491,7 +489,7 @@ cdef int write_set_tombstones(WriteSet *write_set, const RangeTombstone **out, s
     return OK
 
 
-# Notes that what came after `mark` does not count; the last sequence number is then one that no write has.
+# Records that the writes after `mark` are undone. The last sequence number is then one that no write has.
 cdef int _note_undone(WriteSet *write_set, uint64_t mark) noexcept nogil:
     cdef size_t count = write_set.undone_count
     cdef Undone *grown
@@ -511,7 +509,7 @@ cdef int _note_undone(WriteSet *write_set, uint64_t mark) noexcept nogil:
     return OK
 
 
-# Where the payload has the first operation that came after `mark`.
+# Finds the payload's first operation after `mark`.
 cdef int _find_mark(const WriteSet *write_set, uint64_t mark, size_t *offset, uint64_t *count) noexcept nogil:
     cdef size_t low = 0, high = write_set.step_count, middle
     cdef const Step *step
@@ -544,19 +542,19 @@ cdef int write_set_rollback(WriteSet *write_set, uint64_t mark) noexcept nogil:
     cdef int status
     if mark == write_set.last_sequence:
         return OK
-    if mark > write_set.last_sequence or undone_place(write_set.undone, write_set.undone_count, mark):
+    if mark > write_set.last_sequence or undone_interval(write_set.undone, write_set.undone_count, mark):
         return fail(INVALID, "not a mark of this transaction", NULL, <uint64_t> NO_OFFSET)
     status = _find_mark(write_set, mark, &offset, &count)
     if status < 0:
         return status
-    gaps_clear(write_set.gaps)                              # what was deleted is back
+    gaps_clear(write_set.gaps)                              # deleted keys may be back
     if write_set.indexed_bytes > offset and write_set.index.tombstone_count:
-        _drop_index(write_set)                              # it would go on to delete
+        _drop_index(write_set)                              # its range tombstones would still apply
     if write_set.indexed_bytes > offset or write_set_is_spilled(write_set, mark):
         status = _note_undone(write_set, mark)
         if status < 0:
             return status
-    elif write_set.undone_count == 0:                       # nobody has seen these numbers
+    elif write_set.undone_count == 0:                       # these numbers can be reused
         write_set.last_sequence = mark
     if write_set.runs != NULL:
         runs_rollback(write_set.runs, mark)
@@ -564,7 +562,7 @@ cdef int write_set_rollback(WriteSet *write_set, uint64_t mark) noexcept nogil:
     write_set.payload_size, write_set.operation_count = offset, count
     while write_set.step_count and write_set.steps[write_set.step_count - 1].offset >= offset:
         write_set.step_count -= 1
-    write_set.next_step = offset                            # the next one does not count on
+    write_set.next_step = offset                            # the next operation needs a step of its own
     write_set.indexed_bytes = min(write_set.indexed_bytes, offset)
     write_set.indexed_steps = min(write_set.indexed_steps, write_set.step_count)
     for i in range(WRITE_SET_AREAS):                        # the key may be gone
@@ -611,12 +609,12 @@ cdef class WriteSetProbe:
 
     def get(self, bytes key not None):
         """(kind, sequence, value) of the latest own write of `key`, or None."""
-        cdef Found found
+        cdef Found version
         cdef int status = write_set_get(self._write_set, key, len(key), key_hash(<const char *> key, len(key)),
-                                        &found)
+                                        &version)
         if status < 0:
             raise_status(status)
-        return (found.kind, found.ts, found.value[:found.value_size]) if status else None
+        return (version.kind, version.ts, version.value[:version.value_size]) if status else None
 
     def may_have(self, bytes start not None, bytes stop not None):
         """Whether a key from `start` up to `stop` may have been written."""
