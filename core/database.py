@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
-from phantomdb.core._ext.storage import background as doors
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.upkeep import NO_UPKEEP
@@ -101,7 +100,7 @@ class Database(Resource):
     def timestamp(self) -> int:
         """Commit timestamp of the newest visible commit."""
         self.store.check_usable()
-        return int(doors.visible_ts(self.store.engine))
+        return int(self.store.engine.visible_timestamp)
 
     def transaction(self, *, isolation: Isolation = "serializable") -> Transaction:
         """A new transaction; strictly serializable unless `isolation` says less (docs/transactions.md)."""

@@ -25,7 +25,6 @@ from collections.abc import Callable, Hashable, Sequence
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core._ext.storage.background import visible_ts
 from phantomdb.core._ext.values import document
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.errors import PhantomError
@@ -182,7 +181,7 @@ class LiveResult:
         same."""
         with self._running:
             if self._rows is None or self._outdated_ts > self._seen_ts or (
-                    before is None and self._seen_ts < visible_ts(self.session.engine.store.engine)):
+                    before is None and self._seen_ts < self.session.engine.store.engine.visible_timestamp):
                 try:                                         # a first result has all that is committed
                     self._renew()
                 except PhantomError as error:
@@ -229,7 +228,7 @@ class LiveResult:
                 self._unwatched = None
                 if not self.subscribers:                     # the last has left meanwhile
                     session.engine.live.watch(self, ())
-            self._seen_ts = visible_ts(session.engine.store.engine)          # a commit after it may be in the result
+            self._seen_ts = session.engine.store.engine.visible_timestamp    # a commit after it may be in the result
             try:                                                             # already: then a run finds nothing new
                 result = session.execute(bound.query, bound.parameters, version=bound.version)
             except StalePlan:

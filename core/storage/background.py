@@ -18,8 +18,8 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core._ext.storage import background as doors
 from phantomdb.core._ext.storage.compaction import Cancel, CompactionCancelled, RateLimiter, write_tables
+from phantomdb.core._ext.storage.control import COMPACT, FLUSH, LOG, STOP
 from phantomdb.core._ext.storage.handover import hand_over
 from phantomdb.core.errors import CommitUnknown, CorruptionError, DatabaseClosed, DiskFull, OutOfMemory
 from phantomdb.core.storage import picker
@@ -50,14 +50,14 @@ class Background:
     """The threads of one store, and their work. close() and compact() also run that work themselves."""
 
     def __init__(self, store: StoreFiles) -> None:
-        self.store, self.engine, self.options = store, store.engine, store.options
+        self.store, self.engine, self.control, self.options = store, store.engine, store.control, store.options
         self._is_stopped = False                                 # writers wait for compactions
         self._errors: dict[str, Exception] = {}                  # of failed work that will be retried, by kind
         self.flushed_bytes = self.compacted_bytes = self.flush_count = self.compaction_count = 0
         self.compaction_seconds = 0.0
         self._cancel = Cancel()
         self._limiter = RateLimiter(self.options.compaction_bytes_per_second)
-        self._values = doors.value_log(self.engine)
+        self._values = self.control.value_log()
         self._flush_mutex = threading.Lock()
         self._seen: deque[tuple[float, int]] = deque()           # (time, newest commit at that time); store.mutex
         self._busy: set[int] = set()                             # numbers of tables being compacted; store.mutex
@@ -68,7 +68,7 @@ class Background:
                           for i in range(self.options.compaction_threads)]
         for thread in self._threads:
             thread.start()
-        doors.wake(self.engine, doors.FLUSH | doors.COMPACT | doors.LOG)
+        self.control.wake_workers(FLUSH | COMPACT | LOG)
 
     def _thread(self, name: str, target: Callable[[], None]) -> threading.Thread:
         return threading.Thread(target=target, name=f"phantomdb-{name}", daemon=True)
@@ -80,7 +80,7 @@ class Background:
     def stop(self) -> None:
         """Ends the threads. A running compaction is cancelled; a running flush completes."""
         self.cancel()
-        doors.wake(self.engine, doors.STOP)
+        self.control.wake_workers(STOP)
         for thread in self._threads:
             if thread is not threading.current_thread():
                 thread.join()
@@ -106,12 +106,12 @@ class Background:
     def _tell_writers(self) -> None:
         """Writers with a full memtable wait for a flush, and while level 0 is full for a compaction."""
         error = self._errors.get("flush") or (self._errors.get("compact") if self._is_stopped else None)
-        doors.set_failure(self.engine, 0 if error is None else _status_of(error))
+        self.control.set_background_failure(0 if error is None else _status_of(error))
 
     # ---------------------------------------------------------------- flush
 
     def _flush_loop(self) -> None:
-        while not doors.wait_for_work(self.engine, doors.FLUSH, 60_000) & doors.STOP:
+        while not self.control.wait_for_work(FLUSH, 60_000) & STOP:
             while self._attempt("flush", self._flush_some):
                 if self._cancel.is_set():
                     return
@@ -124,12 +124,12 @@ class Background:
         if did:
             self.store.release_log()
             self.store.drop_unused()
-            doors.wake(self.engine, doors.COMPACT)
+            self.control.wake_workers(COMPACT)
         return did
 
     def _flush_partition(self, partition: int) -> bool:
         """Writes all immutable memtables of the partition into one table of level 0."""
-        return self._flush_memtables(partition, doors.immutable_memtables(self.engine, partition))
+        return self._flush_memtables(partition, self.control.immutable_memtables(partition))
 
     def _collectable(self) -> tuple[list[int], int]:
         """(snapshots, horizon) as returned by Engine.collectable(). If the machine's clock was ahead and has been
@@ -137,7 +137,7 @@ class Background:
         now, retention_s = time.monotonic(), self.options.retention_s
         with self.store.mutex:
             if not self._seen or now - self._seen[-1][0] >= retention_s / SEEN_PARTS:
-                self._seen.append((now, doors.visible_ts(self.engine)))
+                self._seen.append((now, self.engine.visible_timestamp))
             while len(self._seen) > 1 and self._seen[1][0] <= now - retention_s:
                 self._seen.popleft()
             seen_s, old_ts = self._seen[0]
@@ -149,9 +149,9 @@ class Background:
         if self.store.manifest.partitions > 1 or self.store.replica is not None:
             # A table must not outlive the log records of its writes: if a batch spans several partitions, only the log
             # has the writes to the others, and a log without the record could not give it to another node.
-            doors.sync(self.engine)
+            self.control.sync_commits()
         else:
-            doors.sync_values(self.engine)
+            self.control.sync_values()
         snapshots, horizon = self._collectable()
         levels = self.store.tree.partitions[partition]
         result = self._write(partition, list(reversed(memtables)), WHOLE_TABLE_BYTES, snapshots, horizon,
@@ -169,7 +169,7 @@ class Background:
     def flush(self) -> None:
         """Writes everything committed so far into tables, in the calling thread."""
         for partition in range(self.store.manifest.partitions):
-            doors.rotate(self.engine, partition)
+            self.control.rotate_memtable(partition)
         self.flush_all()
 
     def flush_all(self) -> None:
@@ -179,23 +179,23 @@ class Background:
                 self._flush_partition(partition)
         self.store.release_log()
         self.store.drop_unused()
-        doors.wake(self.engine, doors.COMPACT)
+        self.control.wake_workers(COMPACT)
 
     @contextlib.contextmanager
     def cut(self) -> Iterator[None]:
         """Inside the block, the tables hold every commit made before it and none made later."""
         with self._flush_mutex:
-            moment = doors.cut(self.engine)
-            if self.store.replica is not None and not doors.is_settled(self.engine, moment, MAJORITY_WAIT_MS):
+            moment = self.control.cut_memtables()
+            if self.store.replica is not None and not self.control.wait_until_settled(moment, MAJORITY_WAIT_MS):
                 raise CommitUnknown
             for partition in range(self.store.manifest.partitions):
-                self._flush_memtables(partition, doors.immutable_memtables(self.engine, partition, moment))
+                self._flush_memtables(partition, self.control.immutable_memtables(partition, moment))
             yield
 
     def flush_last(self) -> bool:
         """Called by close(), after stop(). True if tables hold every write, so the log may be removed."""
         for partition in range(self.store.manifest.partitions):
-            doors.rotate(self.engine, partition)
+            self.control.rotate_memtable(partition)
             self._flush_partition(partition)
         self.store.drop_unused()
         return self.store.replica is None                        # other nodes may need the log
@@ -203,7 +203,7 @@ class Background:
     # ---------------------------------------------------------------- compaction
 
     def _compaction_loop(self) -> None:
-        while not doors.wait_for_work(self.engine, doors.COMPACT, round(IDLE_CHECK_S * 1000)) & doors.STOP:
+        while not self.control.wait_for_work(COMPACT, round(IDLE_CHECK_S * 1000)) & STOP:
             while self._attempt("compact", self._compact_some):
                 if self._cancel.is_set():
                     return
@@ -220,7 +220,7 @@ class Background:
     def _pick(self) -> Compaction | None:
         """Requires store.mutex."""
         tree = self.store.tree
-        collect = picker.value_files_to_collect(tree.value_files, doors.oldest_value_file(self.engine))
+        collect = picker.value_files_to_collect(tree.value_files, self.control.oldest_value_file())
         snapshots, horizon = self._collectable()
         best: Compaction | None = None
         for partition, levels in enumerate(tree.partitions):
@@ -248,7 +248,7 @@ class Background:
                 self._idle.notify_all()
         self.store.drop_unused()
         self.set_pressure()
-        doors.wake(self.engine, doors.COMPACT)
+        self.control.wake_workers(COMPACT)
 
     def _merge(self, job: Compaction) -> None:
         with self.store.mutex:
@@ -261,7 +261,7 @@ class Background:
 
     def _merge_tables(self, job: Compaction) -> None:
         snapshots, horizon = self._collectable()
-        collect = picker.value_files_to_collect(self.store.tree.value_files, doors.oldest_value_file(self.engine))
+        collect = picker.value_files_to_collect(self.store.tree.value_files, self.control.oldest_value_file())
         sources = [self.store.handles_of(run) for run in job.inputs]
         added: list[TableMeta] = []
         for start, stop in job.subranges:
@@ -271,7 +271,7 @@ class Background:
             added += [table_meta(properties, job.partition, job.output_level) for properties in result.tables]
             self.compacted_bytes += result.bytes_written
         if collect:
-            doors.sync_values(self.engine)
+            self.control.sync_values()
         self.store.change(added=added, removed=job.tables)
         with self.store.mutex:
             handles = [self.store.handles[meta.number] for meta in added if meta.number in self.store.handles]
@@ -285,11 +285,11 @@ class Background:
         # Every partition stores each range delete, and readers apply those of all partitions. So timestamps must be
         # kept while another partition has any: they tell newer entries from deleted ones. Check the memtables first,
         # because they become tables.
-        elsewhere = doors.has_tombstones(self.engine, partition) or any(
+        elsewhere = self.control.has_range_tombstones(partition) or any(
             table.tombstone_count for table in self.store.tree.tables() if table.partition != partition)
         return write_tables(
             self.store.file_system, self.store.directory, sources,
-            next_number=lambda: doors.take_file_number(self.engine), block_bytes=self.options.block_bytes,
+            next_number=self.control.allocate_file_number, block_bytes=self.options.block_bytes,
             compress=self.options.compression == "lz4", target_bytes=target_bytes, snapshots=snapshots,
             horizon=horizon, forget_ts=not elsewhere, **more)
 
@@ -297,7 +297,7 @@ class Background:
         """Moves all data that is in tables now to the bottom level; runs in the calling thread, beside the other
         threads."""
         with self.store.mutex:
-            before, until_ts = self.store.tree.next_file_number, doors.visible_ts(self.engine)
+            before, until_ts = self.store.tree.next_file_number, self.engine.visible_timestamp
         for partition in range(self.store.manifest.partitions):
             while True:
                 self.store.check_usable()
@@ -332,7 +332,7 @@ class Background:
                 stopped = True
             else:
                 delay = max(delay, slowdown)
-        doors.set_back_pressure(self.engine, round(delay * 1e9 / 1024), stopped)
+        self.control.set_back_pressure(round(delay * 1e9 / 1024), stopped)
         self._is_stopped = stopped
         if self._errors:
             self._tell_writers()
@@ -342,22 +342,22 @@ class Background:
     def _log_loop(self) -> None:
         interval = self.options.durability == "interval"
         timeout_ms = self.options.sync_interval_ms if interval else 60_000
-        while not doors.wait_for_work(self.engine, doors.LOG, timeout_ms) & doors.STOP:
+        while not self.control.wait_for_work(LOG, timeout_ms) & STOP:
             while self._attempt("log", self._keep_log):
                 if self._cancel.is_set():
                     return
 
     def _keep_log(self) -> bool:
         if self.options.durability == "interval":
-            doors.sync(self.engine)
-        doors.prepare_log(self.engine)
+            self.control.sync_commits()
+        self.control.prepare_log()
         limit = LOG_SEGMENTS_KEPT_FACTOR * max(self.options.memtable_bytes, self.options.log_segment_bytes)
         if self.store.replica is not None:
             limit += self.options.log_kept_bytes
-        if doors.log_length(self.engine) > limit:
-            _, partition = doors.oldest_log_segment(self.engine)
+        if self.control.live_log_bytes() > limit:
+            _, partition = self.control.oldest_log_segment()
             if partition is not None:                            # a rarely written partition retains the log
-                doors.rotate(self.engine, partition)
+                self.control.rotate_memtable(partition)
         return False
 
     def figures(self) -> dict[str, Any]:

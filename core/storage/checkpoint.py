@@ -15,7 +15,6 @@ import os
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core._ext.storage import background as doors
 from phantomdb.core._ext.storage.files import CREATE, READ, FileSystem, PosixFileSystem
 from phantomdb.core.errors import FileAlreadyExists, StorageError
 from phantomdb.core.storage.file_names import CURRENT, is_ours, table_name, values_name
@@ -40,7 +39,7 @@ def checkpoint(store: LocalStore, path: str | os.PathLike[str], since: str | os.
         files.sync_dir(os.path.dirname(target))
         try:
             with store.pinned(flushed=True) as tree:
-                doors.roll_values(store.engine)                  # later values go to files that the copy does not share
+                store.control.roll_value_file()                  # later values go to files that the copy does not share
                 alive = tuple(file for file in tree.value_files if file.garbage_bytes < file.total_bytes)
                 for name in [*(table_name(table.number) for table in tree.tables()),
                              *(values_name(file.number) for file in alive)]:

@@ -2,7 +2,7 @@
 
     write      writes and syncs tables beside the database; nobody sees them, and a crash leaves orphans
     flush      moves the contents of memtables to tables, so that little remains for the next step
-    freeze     pauses commits and flushes the last memtables, so that all older versions are below the new tables
+    pause      pauses commits and flushes the last memtables, so that all older versions are below the new tables
     install    reserves a timestamp, records the tables with it in the manifest, and adds them to the view
     publish    makes the timestamp visible; commits continue
 
@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core import stopping
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core._ext.storage import background as doors
+from phantomdb.core._ext.storage.control import COMPACT
 from phantomdb.core._ext.storage.ingest import IngestWriter
 from phantomdb.core._ext.storage.table_writer import write_table
 from phantomdb.core.errors import StorageError
@@ -98,7 +98,7 @@ def _tombstones(store: StoreFiles, timestamp: int, ranges: Sequence[tuple[bytes,
     applies to its entries only."""
     added = []
     for partition in range(store.manifest.partitions if ranges else 0):
-        number = doors.take_file_number(store.engine)
+        number = store.control.allocate_file_number()
         properties = write_table(store.file_system, store.path(table_name(number)), (),
                                  [(start, stop, timestamp) for start, stop in sorted(ranges)])
         added.append(table_meta({**properties, "number": number}, partition, 0))
@@ -110,19 +110,19 @@ def _install(background: Background, writer: IngestWriter, check: Callable[[], N
     """Installs the writer's tables and returns their timestamp. If they were certainly not installed, they are removed;
     if that is uncertain, the next change of the manifest decides. `ranges`: internal keys to delete below the new
     ones."""
-    store, engine = background.store, background.engine
+    store, control = background.store, background.store.control
     installing = False
     with store.ingest_mutex:
         try:
             for _ in range(FLUSHES_BEFORE):
                 background.flush()
-            doors.freeze(engine)
+            control.pause_commits()
             try:
-                doors.sync(engine)               # commits older than the new timestamp must not be lost
+                control.sync_commits()           # commits older than the new timestamp must not be lost
                 background.flush()
                 if check is not None:
                     check()
-                timestamp = doors.reserve_ts(engine)
+                timestamp = control.reserve_timestamp()
                 first: bytes | None = None
                 last = b""
                 try:
@@ -134,9 +134,9 @@ def _install(background: Background, writer: IngestWriter, check: Callable[[], N
                     edges = [*filter(None, (writer.first, writer.last)), *(key for pair in ranges for key in pair)]
                     first, last = min(edges), max(edges)
                 finally:                         # a reserved timestamp must always become visible
-                    doors.publish_ingest(engine, timestamp, first, last)
+                    control.publish_ingest(timestamp, first, last)
             finally:
-                doors.thaw(engine)
+                control.resume_commits()
             # The log has no record of this edit. If sealing fails, the next edit starts a new manifest, which has the
             # same effect.
             with store.mutex, contextlib.suppress(StorageError):
@@ -146,7 +146,7 @@ def _install(background: Background, writer: IngestWriter, check: Callable[[], N
                 writer.discard()
             raise
     background.set_pressure()
-    doors.wake(engine, doors.COMPACT)
+    control.wake_workers(COMPACT)
     return timestamp
 
 

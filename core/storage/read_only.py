@@ -14,7 +14,6 @@ import shutil
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core._ext.storage import background as doors
 from phantomdb.core.errors import DatabaseLocked, FileMissing
 from phantomdb.core.storage.file_names import CURRENT, LOCK, is_ours, numbered
 from phantomdb.core.storage.store import LocalStore
@@ -53,7 +52,7 @@ class ReadOnlyStore(LocalStore):
             self._let_go()
             raise
         self.home = home
-        doors.refuse_writes(self.engine)
+        self.control.refuse_writes()
 
     def close(self) -> None:
         """Closes without flushing, since there is nothing to keep."""

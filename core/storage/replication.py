@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core._ext.storage import background as doors
 from phantomdb.core._ext.storage.replication import Replica, newest_entry
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.file_names import REPLACE
@@ -29,10 +28,10 @@ def replicate(store: StoreFiles) -> Replica:
         store.file_system.unlink(marker)                             # the old database continues
     start = store.tree.log_start
     if start is None:
-        doors.sync(store.engine)
+        store.control.sync_commits()
         start = LogStart(newest_entry(store.engine))
         write_format(store.file_system, store.directory, limits.FORMAT_VERSION)
-        store.manifest.append(Edit(log_start=start, last_ts=doors.visible_ts(store.engine)))
+        store.manifest.append(Edit(log_start=start, last_ts=store.engine.visible_timestamp))
     return Replica(store.engine, start.index, max(start.index, store.tree.last_ts), COMMIT_WAIT_MS)
 
 

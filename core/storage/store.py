@@ -13,7 +13,6 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.storage import picker
-from phantomdb.core._ext.storage import background as doors
 from phantomdb.core.storage.background import Background
 from phantomdb.core.errors import (ClockWasAhead, PhantomError)
 from phantomdb.core.options import Options
@@ -48,7 +47,7 @@ class LocalStore(StoreFiles):
             remove_copies(self.file_system, self.directory)
         self.background = Background(self)
         opened_ts = commit_clock_ts()                            # earlier moments match commit timestamps
-        self._certain_ts = opened_ts if doors.visible_ts(self.engine) <= opened_ts + _SECOND else 0
+        self._certain_ts = opened_ts if self.engine.visible_timestamp <= opened_ts + _SECOND else 0
 
     @contextlib.contextmanager
     def pinned(self, *, flushed: bool = False) -> Iterator[Tree]:
@@ -69,7 +68,7 @@ class LocalStore(StoreFiles):
 
     def check_moment(self, timestamp: int) -> None:
         """ClockWasAhead: commits were stamped later than they happened, so the state at this time is uncertain."""
-        if timestamp >= self._certain_ts and doors.visible_ts(self.engine) > commit_clock_ts() + _SECOND:
+        if timestamp >= self._certain_ts and self.engine.visible_timestamp > commit_clock_ts() + _SECOND:
             raise ClockWasAhead
 
     def _install(self, core: TransactionCore) -> int | None:
@@ -96,13 +95,13 @@ class LocalStore(StoreFiles):
     def sync(self) -> None:
         """When it returns, everything committed so far is on disk."""
         with self.use():
-            doors.sync(self.engine)
+            self.control.sync_commits()
 
     def stats(self) -> dict[str, Any]:
         """Current figures: sizes by level, amplification, memory, counters."""
         with self.use(), self.mutex:
             tree = self.tree
-            result: dict[str, Any] = doors.figures(self.engine)
+            result: dict[str, Any] = self.control.statistics()
         result.update(self.background.figures())
         levels = [{"level": depth, "tables": 0, "bytes": 0, "entries": 0, "raw_bytes": 0}
                   for depth in range(len(tree.partitions[0]))]
@@ -125,7 +124,7 @@ class LocalStore(StoreFiles):
                                    for levels_ in tree.partitions),
             space_amplification=table_bytes / bottom if bottom else 1.0,
             pending_compaction_bytes=sum(picker.pending_bytes(levels_, self.options) for levels_ in tree.partitions),
-            oldest_readable_ts=result.pop("gc_floor_ts", tree.gc_floor_ts), newest_ts=doors.visible_ts(self.engine))
+            oldest_readable_ts=result.pop("gc_floor_ts", tree.gc_floor_ts), newest_ts=self.engine.visible_timestamp)
         return result
 
     # ---------------------------------------------------------------- the end

@@ -12,8 +12,8 @@ import threading
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.storage import background as doors
 from phantomdb.core._ext.dataclass import replace
+from phantomdb.core._ext.storage.control import EngineControl
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.files import BridgedFileSystem, PosixFileSystem
 from phantomdb.core._ext.storage.replay import recover
@@ -117,14 +117,15 @@ class StoreFiles:
             durability=DURABILITIES[options.durability], value_threshold=options.value_threshold_bytes,
             value_file_bytes=options.value_file_bytes, log_segment_bytes=options.log_segment_bytes,
             next_file_number=tree.next_file_number, last_ts=last_ts, gc_floor_ts=tree.gc_floor_ts)
-        self._table_cache = doors.table_cache(self.engine)
+        self.control = EngineControl(self.engine)
+        self._table_cache = self.control.table_cache()
         self.handles: dict[int, TableHandle] = {}
         self._retired: list[tuple[TableHandle, TableMeta]] = []
         self._flushed: list[MemtableHandle] = []                 # scans may still read them, and values through them
         self.value_file_holds = 0                                # callers that need all value files to stay; mutex
         for meta in tree.tables():
             self.handles[meta.number] = self._handle(meta)
-        doors.install(self.engine, self._view_levels(tree), [])
+        self.control.install_tables(self._view_levels(tree), [])
         # The log has every batch after this timestamp; older batches were removed with their segments.
         self.log_complete_from_ts = tree.last_ts
         self.replayed_values = set(recover(self.engine, tree.first_log_segment, tree.flushed_ts))
@@ -194,8 +195,8 @@ class StoreFiles:
             edit = Edit(
                 added=tuple(added), removed=tuple(meta.number for meta in removed),
                 flushed=tuple(flushed_ts),
-                next_file_number=doors.next_file_number(self.engine), last_ts=doors.visible_ts(self.engine),
-                gc_floor_ts=doors.gc_floor_ts(self.engine),
+                next_file_number=self.control.next_file_number(), last_ts=self.engine.visible_timestamp,
+                gc_floor_ts=self.control.gc_floor_ts(),
                 added_value_files=tuple(ValueFileMeta(number, count) for number, count in sorted(grown.items())),
                 value_garbage=tuple(sorted(garbage.items())))
             added_numbers = {meta.number for meta in added}
@@ -203,7 +204,7 @@ class StoreFiles:
             self.file_system.sync_dir(self.directory)
             tree = self.manifest.append(edit)
             self.handles.update(fresh)
-            doors.install(self.engine, self._view_levels(tree), list(flushed))
+            self.control.install_tables(self._view_levels(tree), list(flushed))
             self._flushed += flushed
             for meta in removed:
                 if meta.number not in added_numbers:
@@ -213,29 +214,29 @@ class StoreFiles:
 
     def drop_unused(self) -> None:
         """Releases retired tables that nobody reads any more, and removes value files without references."""
-        doors.reclaim(self.engine)                               # of the views that still showed them
+        self.control.reclaim_memory()                            # of the views that still showed them
         with self.mutex:
             self._flushed = [memtable for memtable in self._flushed if memtable.is_shared()]
             before = len(self._retired)
             self._retired = [(handle, meta) for handle, meta in self._retired if handle.is_shared()]
             if len(self._retired) < before:
-                doors.reclaim(self.engine)                       # removes their files
+                self.control.reclaim_memory()                    # removes their files
             if self.value_file_holds or not self._dead_value_files():
                 return
-            doors.roll_values(self.engine)                       # else the open file could get a value
+            self.control.roll_value_file()                       # else the open file could get a value
             dead = self._dead_value_files()                      # between the check and its end
             if in_tree := [file.number for file in self.tree.value_files if file.number in dead]:
                 self.manifest.append(Edit(removed_value_files=tuple(in_tree)))
             for number in dead:
                 with contextlib.suppress(StorageError):
-                    doors.remove_values(self.engine, number)
+                    self.control.remove_value_file(number)
 
     def _dead_value_files(self) -> list[int]:
         """Numbers of value files without references; requires the mutex. The tree does not know files whose values were
         all overwritten before they reached a table."""
         in_use = {number for _, meta in self._retired for number, _ in meta.value_files}
         # referenced by memtables, including those that only scans still hold, and by unfinished writes
-        oldest = min([doors.oldest_value_file(self.engine), *(memtable.first_value_file for memtable in self._flushed)])
+        oldest = min([self.control.oldest_value_file(), *(memtable.first_value_file for memtable in self._flushed)])
         in_tree = {file.number: file for file in self.tree.value_files}
         dead = [number for number in range(self._first_value_file, oldest) if number not in in_tree
                 and self.file_system.exists(self.path(values_name(number)))]
@@ -254,11 +255,11 @@ class StoreFiles:
     def release_log(self) -> None:
         """Records which log segments are no longer needed, and releases them."""
         with self.mutex:
-            oldest, _ = doors.oldest_log_segment(self.engine)
+            oldest, _ = self.control.oldest_log_segment()
             if self.replica is not None:
                 oldest = self.replica.kept_segment(oldest, self.options.log_kept_bytes)
             if oldest > self.tree.first_log_segment:
-                newest = doors.visible_ts(self.engine)
+                newest = self.engine.visible_timestamp
                 edit = Edit(first_log_segment=oldest, last_ts=newest)
                 if self.replica is not None:
                     edit = replace(edit, log_start=self.log_after(self.replica.last_before(oldest)))
@@ -266,7 +267,7 @@ class StoreFiles:
                 if self.replica is not None and edit.log_start is not None:
                     self.replica.forget(edit.log_start.index)
                 self.log_complete_from_ts = newest               # newer than needed, which is safe
-                doors.release_log(self.engine, oldest)
+                self.control.release_log(oldest)
 
     # ---------------------------------------------------------------- its users
 

@@ -22,7 +22,6 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage import background as doors
 from phantomdb.core._ext.storage.files import FileSystem
 from phantomdb.core._ext.storage.hashing import crc32c_of
 from phantomdb.core._ext.storage.log_salvage import check_records, replay_log
@@ -276,12 +275,12 @@ def verify(directory: str | os.PathLike[str], progress: Progress | None = None,
 
 
 def _check_log_in_use(store: LocalStore, run: Verification) -> None:
-    oldest, _ = doors.oldest_log_segment(store.engine)
+    oldest, _ = store.control.oldest_log_segment()
     while True:
         cuts = store.replica.cuts if store.replica is not None else 0
         try:
             run.counts["log_records"], size = check_records(
-                store.file_system, store.directory, oldest, doors.figures(store.engine)["log_end_lsn"])
+                store.file_system, store.directory, oldest, store.control.statistics()["log_end_lsn"])
             run.done(log_name(oldest), size)
             return
         except (CorruptionError, StorageError) as error:

@@ -20,7 +20,6 @@ from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
-from phantomdb.core._ext.storage.background import visible_ts
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
 from phantomdb.core.catalog.objects import Table
@@ -123,7 +122,7 @@ class ChangeHub:
     def settle(self) -> None:
         """Waits until subscribers know of everything committed so far."""
         with self._notified:
-            if self._runner is not None and self._notified_ts < (until_ts := visible_ts(self.tables.store.engine)):
+            if self._runner is not None and self._notified_ts < (until_ts := self.tables.store.engine.visible_timestamp):
                 self._notified.wait_for(lambda: self._notified_ts >= until_ts or self._runner is None)
 
     def close(self) -> None:
@@ -138,7 +137,7 @@ class ChangeHub:
         try:
             while self._has_subscribers():
                 try:
-                    now_ts = visible_ts(self.tables.store.engine)
+                    now_ts = self.tables.store.engine.visible_timestamp
                     batch = reader.next()
                     if batch is not None:
                         self._publish(reader, batch)
@@ -358,7 +357,7 @@ class ChangeStream(Subscription[RowBatch]):
         queued_after_ts = hub.add_stream(self)
         with self._mutex:
             self._queued_after_ts = max(self._queued_after_ts, queued_after_ts)
-        newest_ts = visible_ts(hub.tables.store.engine)
+        newest_ts = hub.tables.store.engine.visible_timestamp
         self._token = newest_ts if since is None else since
         try:
             if self._token > newest_ts:                      # from a commit lost in a crash, or from another database

@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING, Any, Self
 
 from bson import Timestamp
 
-from phantomdb.core._ext.storage.background import visible_ts
 from phantomdb.core.catalog.objects import Database, Schema, Table
 from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
 from phantomdb.core.errors import SnapshotTooOld
@@ -234,7 +233,7 @@ def difference(old: Document, new: Document) -> Document:
 
 def now(engine: QueryEngine) -> Timestamp:
     """The newest visible commit, for `start_at_operation_time`."""
-    return _cluster_time(visible_ts(engine.store.engine))
+    return _cluster_time(engine.store.engine.visible_timestamp)
 
 
 def _cluster_time(timestamp: int) -> Timestamp:

@@ -15,7 +15,6 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass, replace
-from phantomdb.core._ext.storage.background import visible_ts
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.tables.fields import MAX_FIELDS, Field, KnownFields, fields_of_collection, known_fields
@@ -49,7 +48,7 @@ class FieldTypes:
 
     def version(self, catalog: Catalog) -> Hashable:
         """A value that stays equal as long as the schema stays the same."""
-        now = visible_ts(self._store.engine)
+        now = self._store.engine.visible_timestamp
         if self._version is None or self._version[0] is not catalog or self._version[1] != now:
             self._version = catalog, now, (catalog.version, *(
                 self.of(table).version for table in catalog.objects.values()

@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import Iterator
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -16,7 +17,6 @@ from phantomdb.core.database import Database
 from phantomdb.core.errors import (DatabaseClosed, DiskFull, FeedLost, InvalidArgument, LimitExceeded,
                                    RetryableConflict, StorageError)
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
-from phantomdb.core.storage import ingest as module
 
 SMALL: dict[str, Any] = {
     "memtable_bytes": 256 << 10, "table_bytes": 64 << 10, "block_bytes": 512, "log_segment_bytes": 64 << 10,
@@ -275,19 +275,20 @@ def test_writers_and_readers_go_on(partitions: int) -> None:
 @PARTITIONS
 def test_commits_wait_while_tables_are_installed(partitions: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """What is written once the memtables are empty must come after the ingest, or it would hide newer pairs."""
-    reserve = module.doors.reserve_ts
     threads: list[threading.Thread] = []
     with opened(MemoryFileSystem(), partitions=partitions) as db:
-        def reserve_late(engine: Any) -> int:
+        control = db.store.control
+
+        def reserve_late() -> int:
             for name in (b"a", b"b"):
                 threads.append(threading.Thread(target=db.kv.put, args=(name, b"written")))
                 threads[-1].start()
                 threads[-1].join(0.05)
             assert all(thread.is_alive() for thread in threads)
             assert db.kv.get(b"a") is None               # reads do not wait
-            return int(reserve(engine))
+            return control.reserve_timestamp()
 
-        monkeypatch.setattr(module.doors, "reserve_ts", reserve_late)
+        monkeypatch.setattr(db.store, "control", Mock(wraps=control, reserve_timestamp=reserve_late))
         db.ingest([(b"a", b"ingested"), (b"b", b"ingested"), (b"c", b"ingested")])
         for thread in threads:
             thread.join()

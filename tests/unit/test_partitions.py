@@ -4,7 +4,6 @@ from __future__ import annotations
 from typing import Any
 
 import phantomdb
-from phantomdb.core._ext.storage import background as doors
 from phantomdb.core._ext.storage.hashing import slot_of
 from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
@@ -21,7 +20,7 @@ def compact_one(db: Database, partition: int) -> None:
     store = db.store
     with store.mutex:
         job = picker.pick_full(partition, store.tree.partitions[partition], store.options,
-                               before=store.tree.next_file_number, until_ts=doors.visible_ts(store.engine), busy=set())
+                               before=store.tree.next_file_number, until_ts=store.engine.visible_timestamp, busy=set())
     assert job is not None
     store.background._run(job)
 
@@ -41,7 +40,7 @@ def test_a_range_delete_hides_only_what_is_older_in_every_partition() -> None:
             if flushed:
                 db.flush()
             else:
-                doors.rotate(db.store.engine, 2)
+                db.store.control.rotate_memtable(2)
                 db.store.background.flush_all()
             compact_one(db, 2)
             assert any(slot_of(key) * 4 >> 16 == 2 for key in keys[40:60])

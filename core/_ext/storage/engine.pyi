@@ -28,6 +28,9 @@ class Engine:
     def check(self) -> None:
         """Raises DatabaseClosed or ForkedProcess unless it can be used."""
     @property
+    def visible_timestamp(self) -> int:
+        """The newest commit timestamp that readers see."""
+    @property
     def is_usable(self) -> bool:
         """Whether it is open, and this is the process that opened it."""
     @property

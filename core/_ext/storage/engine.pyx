@@ -656,6 +656,11 @@ cdef class Engine:
             raise_status(status)
 
     @property
+    def visible_timestamp(self):
+        """The newest commit timestamp that readers see."""
+        return load_u64(&self.visible_ts)
+
+    @property
     def is_usable(self):
         return self.fork_counter[0] == self.fork_stamp and not load_u32(&self.closed)
 
