@@ -165,12 +165,13 @@ def database_closed(*arguments: Any, **more: Any) -> BaseException:
     return unless_exiting(DatabaseClosed(*arguments, **more))
 
 
-# The numbers of core/_ext/storage/status.pxd.
 for _number, _class in {
-    -1: OutOfMemory, -2: StorageError, -3: DiskFull, -4: CorruptionError, -5: database_closed,
-    -6: SnapshotClosed, -7: ForkedProcess, -8: RetryableConflict, -9: LimitExceeded,
-    -10: FileMissing, -11: WritesStopped, -12: InvalidArgument, -13: NewerFormat,
-    -14: DatabaseLocked, -15: FileAlreadyExists, -16: SnapshotTooOld, -17: FeedLost,
-    -19: NotLeader, -20: CommitUnknown, -21: ReadOnlyDatabase,
+    _status.NO_MEMORY: OutOfMemory, _status.IO_ERROR: StorageError, _status.NO_SPACE: DiskFull,
+    _status.CORRUPTION: CorruptionError, _status.CLOSED: database_closed, _status.SNAPSHOT_CLOSED: SnapshotClosed,
+    _status.FORKED: ForkedProcess, _status.CONFLICT: RetryableConflict, _status.TOO_LARGE: LimitExceeded,
+    _status.NOT_FOUND: FileMissing, _status.FAILED: WritesStopped, _status.INVALID: InvalidArgument,
+    _status.NEWER_FORMAT: NewerFormat, _status.LOCKED: DatabaseLocked, _status.EXISTS: FileAlreadyExists,
+    _status.SNAPSHOT_TOO_OLD: SnapshotTooOld, _status.FEED_LOST: FeedLost, _status.NOT_LEADER: NotLeader,
+    _status.COMMIT_UNKNOWN: CommitUnknown, _status.READ_ONLY: ReadOnlyDatabase,
 }.items():
     _status.register_exception(_number, _class)

@@ -21,6 +21,7 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.storage.compaction import Cancel, CompactionCancelled, RateLimiter, write_tables
 from phantomdb.core._ext.storage.control import COMPACT, FLUSH, LOG, STOP
 from phantomdb.core._ext.storage.handover import hand_over
+from phantomdb.core._ext.storage.status import CORRUPTION, IO_ERROR, NO_MEMORY, NO_SPACE
 from phantomdb.core.errors import CommitUnknown, CorruptionError, DatabaseClosed, DiskFull, OutOfMemory
 from phantomdb.core.storage import picker
 from phantomdb.core.storage.picker import Compaction
@@ -40,10 +41,10 @@ MAJORITY_WAIT_MS = 30_000            # how long a replicated copy waits for the 
 
 
 def _status_of(error: BaseException) -> int:
-    for kind, status in ((DiskFull, -3), (CorruptionError, -4), (OutOfMemory, -1)):
+    for kind, status in ((DiskFull, NO_SPACE), (CorruptionError, CORRUPTION), (OutOfMemory, NO_MEMORY)):
         if isinstance(error, kind):
             return status
-    return -2
+    return IO_ERROR
 
 
 class Background:

@@ -1,11 +1,13 @@
 """All fixed limits of one node's database, and what depends on each.
 
 core/options.py has the limits that users may choose. Those here are part of the file formats or of the promise to
-users, and a test covers each value at its edge.
+users, and a test covers each value at its edge. The extensions define those that they enforce.
 """
 from __future__ import annotations
 
 from typing import Final
+
+from phantomdb.core._ext.storage import constants
 
 # ---- on disk: the version in the FORMAT file. Databases of a higher version are refused.
 FORMAT_VERSION: Final = 2
@@ -13,9 +15,9 @@ FORMAT_ALONE: Final = 1                  # of a database that was never replicat
 
 # ---- keys and values
 # Includes the keyspace prefix. Blocks store prefix sizes in 17 bits, and an entry must fit into a memtable.
-MAX_KEY_BYTES: Final = 65_536
+MAX_KEY_BYTES: Final = constants.MAX_KEY_BYTES
 # A value is read into one Python bytes object; log and memtable store its size in 32 bits.
-MAX_VALUE_BYTES: Final = 1 << 30
+MAX_VALUE_BYTES: Final = constants.MAX_VALUE_BYTES
 # Larger entries get a block of their own; larger values are never stored in a block.
 MAX_INLINE_VALUE_BYTES: Final = 32_768
 
@@ -23,7 +25,7 @@ MAX_INLINE_VALUE_BYTES: Final = 32_768
 # The top 16 bits of the key's hash. A partition owns a range of slots. Part of the cluster's contract.
 SLOT_COUNT: Final = 65_536
 # Each partition has its own memtables, which become too small to be useful if there are more.
-MAX_PARTITIONS: Final = 256
+MAX_PARTITIONS: Final = constants.MAX_PARTITIONS
 
 # ---- memory
 # The size of one memtable: room for the longest key with the longest inline value, and some more.
@@ -31,19 +33,19 @@ MIN_MEMTABLE_BYTES: Final = 256 << 10
 # Arena offsets have 32 bits and count units of 8 bytes.
 MAX_MEMTABLE_BYTES: Final = 32 << 30
 # Active and immutable memtables of one partition; beyond this, writers wait for a flush.
-MAX_MEMTABLES: Final = 4
+MAX_MEMTABLES: Final = constants.MAX_MEMTABLES
 
 # ---- transactions
 # The reads of a transaction are kept until its commit, which compares them with the writes of others.
-MAX_READ_KEYS: Final = 1 << 20
-MAX_READ_BYTES: Final = 256 << 20
+MAX_READ_KEYS: Final = constants.MAX_READ_KEYS
+MAX_READ_BYTES: Final = constants.MAX_READ_BYTES
 
 # ---- the tree
 MIN_BLOCK_BYTES: Final = 512
 # Offsets inside a block have 16 bits.
 MAX_BLOCK_BYTES: Final = 32_768
 MIN_LEVELS: Final = 2                    # level 0 and a bottom
-MAX_LEVELS: Final = 16
+MAX_LEVELS: Final = constants.MAX_LEVELS
 # Bytes of input, in tables of the target size, that a single merge may read before its work is split.
 SUBCOMPACTION_TABLES: Final = 8
 # How much of the level after next one table may overlap, in tables of the target size. Moving a table down that

@@ -22,6 +22,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.compaction import write_tables
+from phantomdb.core._ext.storage.constants import KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
 from phantomdb.core._ext.storage.files import WRITE, FileSystem
 from phantomdb.core._ext.storage.hashing import slot_of
 from phantomdb.core._ext.storage.log_salvage import salvage_segment
@@ -37,8 +38,7 @@ from phantomdb.core.storage.file_names import (CURRENT, FORMAT, LOCK, MANIFEST_N
 from phantomdb.core.storage.manifest import Manifest, check_format, salvage_records, write_format
 from phantomdb.core.storage.salvage import DamagedTable, Entry, FileReport, Loss, RepairReport, Tombstone
 from phantomdb.core.storage.tree import Edit, TableMeta, Tree, ValueFileMeta, table_meta, table_properties
-from phantomdb.core.storage.verification import (KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE, Progress, Verification,
-                                         operations_of, require_database)
+from phantomdb.core.storage.verification import Progress, Verification, operations_of, require_database
 
 if TYPE_CHECKING:
     from phantomdb.core.filesystems import FileSystemLike

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.storage.control import EngineControl
-from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.engine import DURABILITIES, Engine
 from phantomdb.core._ext.storage.files import BridgedFileSystem, PosixFileSystem
 from phantomdb.core._ext.storage.replay import recover
 from phantomdb.core._ext.storage.table import TableHandle
@@ -29,8 +29,6 @@ from phantomdb.core.storage.tree import Edit, LogStart, TableMeta, Tree, ValueFi
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.memtable import MemtableHandle
     from phantomdb.core._ext.storage.replication import Replica
-
-DURABILITIES = {"none": 0, "interval": 1, "commit": 2}           # Durability of engine.pxd
 
 
 def as_file_system(value: Any) -> Any:

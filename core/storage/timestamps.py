@@ -6,10 +6,11 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
+from phantomdb.core._ext.storage.constants import TIMESTAMP_LOGICAL_BITS
 from phantomdb.core.errors import InvalidArgument
 
-LOGICAL_BITS = 18                    # below the milliseconds
-COUNTER_BITS = 8                     # below the microseconds
+LOGICAL_BITS = TIMESTAMP_LOGICAL_BITS  # below the milliseconds
+COUNTER_BITS = 8                       # below the microseconds
 EPOCH = datetime.fromtimestamp(0, UTC)
 
 AsOf = int | datetime | timedelta | None

@@ -22,6 +22,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.storage.constants import KIND_POINTER
 from phantomdb.core._ext.storage.files import FileSystem
 from phantomdb.core._ext.storage.hashing import crc32c_of
 from phantomdb.core._ext.storage.log_salvage import check_records, replay_log
@@ -35,8 +36,6 @@ from phantomdb.core.storage.tree import TableMeta, Tree
 if TYPE_CHECKING:
     from phantomdb.core.filesystems import FileSystemLike
     from phantomdb.core.storage.store import LocalStore
-
-KIND_PUT, KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE = range(4)        # of block.pxd
 
 Progress = Callable[[str, int, int], None]       # file, bytes done, bytes in all
 Operation = tuple[int, int, bytes, bytes]        # kind, slot, internal key, value (for a range delete: its stop)

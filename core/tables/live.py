@@ -122,7 +122,8 @@ class ChangeHub:
     def settle(self) -> None:
         """Waits until subscribers know of everything committed so far."""
         with self._notified:
-            if self._runner is not None and self._notified_ts < (until_ts := self.tables.store.engine.visible_timestamp):
+            until_ts = self.tables.store.engine.visible_timestamp
+            if self._runner is not None and self._notified_ts < until_ts:
                 self._notified.wait_for(lambda: self._notified_ts >= until_ts or self._runner is None)
 
     def close(self) -> None:

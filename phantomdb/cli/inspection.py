@@ -11,14 +11,14 @@ from pathlib import Path
 
 from phantomdb.cli.output import (Facts, cell, is_timestamp, print_facts, print_json, print_table, short, size,
                                   text_of, time_of)
+from phantomdb.core._ext.storage.constants import KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from phantomdb.core._ext.storage.files import PosixFileSystem
 from phantomdb.core.errors import FileMissing, InvalidArgument
 from phantomdb.core.storage.file_names import CURRENT, FORMAT
 from phantomdb.core.storage.manifest import Manifest, check_format, decode_edit, read_records
 from phantomdb.core.storage.tree import TableMeta
 
-KINDS = {0: "put", 1: "delete", 2: "pointer", 3: "range delete"}
-KIND_POINTER = 2
+KINDS = {KIND_PUT: "put", KIND_DELETE: "delete", KIND_POINTER: "pointer", KIND_RANGE_DELETE: "range delete"}
 
 
 # ---------------------------------------------------------------- a database

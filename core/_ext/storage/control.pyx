@@ -18,8 +18,7 @@ from .log cimport (log_bytes, log_current_segment, log_durable_lsn, log_end_lsn,
 from .memtable cimport Memtable, MemtableHandle, memtable_retain
 from .platform cimport (add_u32, add_u64, commit_clock, condition_broadcast, condition_wait_ms, full_fence, load_u32,
                         load_u64, monotonic_ns, mutex_lock, mutex_unlock, store_u32, store_u64, sub_u32)
-from .read_only cimport READ_ONLY
-from .status cimport INVALID, NO_OFFSET, fail, raise_status
+from .status cimport INVALID, NO_OFFSET, READ_ONLY, fail, raise_status
 from .table cimport Table, TableCacheHandle, TableHandle, table_retain
 from .values cimport value_log_newest, value_log_remove, value_log_roll, value_log_sync
 from .view cimport Level, Partition, View, view_gather_tombstones, view_new, view_release

@@ -40,8 +40,6 @@ cdef enum WorkFlag:                  # why the background threads are woken
 cdef enum:
     # Commit timestamps are even; a transaction reads at (snapshot + 1), where only its own writes are.
     TIMESTAMP_STEP = 2
-    TIMESTAMP_LOGICAL_BITS = 18      # timestamp = unix_ms << 18 | us << 8 | counter
-    MAX_MEMTABLES = 4                # of one partition in memory at most, the active one included
 
 # What a commit must check under the commit lock.
 cdef struct Validation:

@@ -1,8 +1,11 @@
 """The engine: one log, one cache and one view over all partitions; core/storage/store.py opens it."""
 from collections.abc import Callable
-from typing import Any, Self
+from typing import Any, Final, Self
 
 from phantomdb.core._ext.storage.files import FileSystem
+
+DURABILITIES: Final[dict[str, int]]
+"""The number that Engine takes for each value of the option `durability`."""
 
 class Engine:
     """Commits and reads; keyspaces, transactions and feeds hold it. Not usable before recover()."""

@@ -24,6 +24,7 @@ from .gaps cimport Dead, gaps_add, gaps_cut, gaps_find, gaps_free, gaps_new
 from .guard cimport guard_defer, guard_enter, guard_exit, guard_free, guard_new, guard_synchronize
 from .hashing cimport key_hash
 from .held cimport Held
+from .limits cimport MAX_MEMTABLES, MAX_PARTITIONS, TIMESTAMP_LOGICAL_BITS
 from .log cimport log_append, log_close, log_current_segment, log_wait_durable
 from .memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_add_tombstone, memtable_defer_order,
                         memtable_entry_bytes, memtable_insert, memtable_new, memtable_release)
@@ -31,11 +32,10 @@ from .platform cimport (add_u32, add_u64, coarse_unix_ms, commit_clock, conditio
                         condition_init, condition_wait_ms, full_fence, load_u32, load_u64, monotonic_ns,
                         mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock, sleep_us, store_ptr,
                         store_u32, store_u64, sub_u32, watch_forks)
-from .quorum cimport NOT_LEADER, quorum_free, quorum_wait
-from .read_only cimport READ_ONLY
+from .quorum cimport quorum_free, quorum_wait
 from .read_set cimport read_set_key, read_set_key_count, read_set_range, read_set_range_count
-from .status cimport (BUSY, CLOSED, CONFLICT, FAILED, FORKED, INVALID, NO_MEMORY, NO_OFFSET, SNAPSHOT_TOO_OLD,
-                      TOO_LARGE, error_detail, fail, raise_status)
+from .status cimport (BUSY, CLOSED, CONFLICT, FAILED, FORKED, INVALID, NO_MEMORY, NO_OFFSET, NOT_LEADER, READ_ONLY,
+                      SNAPSHOT_TOO_OLD, TOO_LARGE, error_detail, fail, raise_status)
 from .table cimport table_cache_free, table_cache_new
 from .values cimport ValuePointer, value_log_close, value_log_new
 from .view cimport Partition, View, view_changed_key, view_changed_range, view_new, view_release, view_with_memtable
@@ -46,9 +46,10 @@ cdef extern from *:
 
 watch_forks()
 
+DURABILITIES = {"none": DURABILITY_NONE, "interval": DURABILITY_INTERVAL, "commit": DURABILITY_COMMIT}
+
 cdef enum:
     DELAY_GRAIN_NS = 1000000         # back-pressure sleeps in steps of a millisecond, not for each put
-    MAX_PARTITIONS = 256
 
 
 cdef void _free_view(void *view) noexcept nogil:

@@ -9,7 +9,7 @@ from libc.string cimport memcpy
 cdef enum:
     PREFIX_BYTES = 1                 # length of a keyspace's prefix
     INLINE_KEY_BYTES = 256           # longer keys are built on the heap
-    MAX_KEY_BYTES = 65536            # core/storage/limits.py has the same two
+    MAX_KEY_BYTES = 65536
     MAX_VALUE_BYTES = 1 << 30
 
 cdef struct Key:

@@ -4,15 +4,12 @@ from libc.stdint cimport uint32_t, uint64_t
 from .log cimport Log
 from .platform cimport condition_t, mutex_t
 
-cdef enum Outcome:                   # of a commit; 0: a majority has it
-    OPEN = 1
-    # Statuses as those of status.pxd.
-    NOT_LEADER = -19                 # another node takes the writes; or it was taken back
-    COMMIT_UNKNOWN = -20             # no majority has confirmed it in time; it may still come to be
+cdef enum:
+    OPEN = 1                         # the outcome of a commit that still waits
 
 cdef struct Waiter:                  # on the stack of the waiting thread
     uint64_t index                   # the commit's timestamp
-    int outcome
+    int outcome                      # OPEN, 0 (a majority has it), NOT_LEADER or COMMIT_UNKNOWN
     condition_t changed
     Waiter *older
     Waiter *newer
@@ -34,7 +31,7 @@ cdef struct Quorum:
 
 cdef Quorum *quorum_new(uint64_t timeout_ms) noexcept nogil            # NULL: no memory
 cdef void quorum_free(Quorum *quorum) noexcept nogil                   # nobody may wait any more
-# Returns 0 once the commit is on the disks of a majority, which need not include this node; otherwise its Outcome.
+# Returns 0 once the commit is on the disks of a majority, which need not include this node; otherwise its status.
 cdef int quorum_wait(Quorum *quorum, Log *log, uint64_t index, uint64_t end_lsn) noexcept nogil
 # Wakes the waiters whose index is in (after, until], with this outcome.
 cdef void quorum_settle(Quorum *quorum, uint64_t after, uint64_t until, int outcome) noexcept nogil

@@ -13,14 +13,12 @@ from cpython.bytes cimport PyBytes_FromStringAndSize
 from .batch cimport Operation, operation_get
 from .block cimport KIND_POINTER
 from .engine cimport DURABILITY_COMMIT, Engine
+from .keys cimport MAX_VALUE_BYTES
 from .log cimport log_current_segment, log_open
 from .memtable cimport Memtable, memtable_restore_order
 from .platform cimport get_u64, mutex_lock, mutex_unlock, store_u32
 from .status cimport CORRUPTION, NOT_FOUND, NO_MEMORY, NO_OFFSET, error_detail, fail, raise_status
 from .values cimport ValuePointer, value_log_adopt, value_log_read, value_log_sync
-
-cdef enum:
-    MAX_VALUE_BYTES = 1 << 30        # core/storage/limits.py has the same
 
 
 cdef int _check_value(Engine engine, const Operation *operation) noexcept nogil:

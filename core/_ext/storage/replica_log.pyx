@@ -9,22 +9,20 @@ from libc.string cimport memcpy
 
 from .batch cimport Operation, operation_get
 from .block cimport KIND_RANGE_DELETE
-from .engine cimport MAX_MEMTABLES, WORK_LOG, Engine
+from .engine cimport WORK_LOG, Engine
 from .entries cimport ENTRY_HEADER_BYTES
+from .limits cimport MAX_MEMTABLES, MAX_PARTITIONS
 from .log cimport LOG_HEADER_BYTES, Log, log_append, log_current_segment, log_end_lsn, log_oldest_segment
 from .log_cut cimport log_cut
 from .log_reader cimport LogCursor, log_cursor_close, log_cursor_next, log_cursor_open, log_record_bytes
 from .log_segments cimport segment_grain, segments_lock, segments_prepare, segments_unlock
 from .memtable cimport memtable_entry_bytes
 from .platform cimport get_u64, load_u32, load_u64, mutex_lock, mutex_unlock, put_u64, sleep_us, store_u32
-from .quorum cimport NOT_LEADER, quorum_settle, quorum_waiting
-from .status cimport FAILED, FEED_LOST, NO_OFFSET, fail
+from .quorum cimport quorum_settle, quorum_waiting
+from .status cimport FAILED, FEED_LOST, NO_OFFSET, NOT_LEADER, fail
 from .table_format cimport Buffer, buffer_free, buffer_reserve
 from .take_back cimport take_back
 from .view cimport Partition
-
-cdef enum:
-    MAX_PARTITIONS = 256
 
 cdef uint64_t ALL = 0xFFFFFFFFFFFFFFFF
 

@@ -27,10 +27,10 @@ from .log cimport log_current_segment, log_durable_lsn, log_end_lsn, log_oldest_
 from .log_reader cimport LogCursor, log_cursor_close
 from .platform cimport (add_u32, condition_broadcast, condition_wait_ms, full_fence, get_u64, load_u32, load_u64,
                         monotonic_ns, mutex_lock, mutex_unlock, sleep_us, store_u32, store_u64, sub_u32)
-from .quorum cimport COMMIT_UNKNOWN, NOT_LEADER, quorum_new, quorum_settle
+from .quorum cimport quorum_new, quorum_settle
 from .replica_log cimport (replica_append, replica_append_mark, replica_check, replica_cut, replica_enter,
                            replica_find, replica_is_behind, replica_last, replica_next, replica_reserve)
-from .status cimport BUSY, CLOSED, FEED_LOST, INVALID, NO_OFFSET, fail, raise_status
+from .status cimport BUSY, CLOSED, COMMIT_UNKNOWN, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail, raise_status
 from .table_format cimport Buffer, buffer_free
 from .values cimport value_log_sync
 

@@ -24,6 +24,9 @@ cdef enum Status:
     SNAPSHOT_TOO_OLD = -16   # below the retention window
     FEED_LOST = -17          # the change feed no longer reaches back that far
     BUSY = -18               # internal: would block; take the slow path
+    NOT_LEADER = -19         # another node takes the writes, or the commit was rolled back
+    COMMIT_UNKNOWN = -20     # no majority has confirmed the commit in time; it may still succeed
+    READ_ONLY = -21          # the database was opened for reading; also a value of Engine.failed
 
 cdef struct ErrorDetail:
     int status

@@ -1,5 +1,27 @@
 """The one place where a status of the core becomes a Python exception."""
 from collections.abc import Callable
+from typing import Final
+
+NO_MEMORY: Final[int]
+IO_ERROR: Final[int]
+NO_SPACE: Final[int]
+CORRUPTION: Final[int]
+CLOSED: Final[int]
+SNAPSHOT_CLOSED: Final[int]
+FORKED: Final[int]
+CONFLICT: Final[int]
+TOO_LARGE: Final[int]
+NOT_FOUND: Final[int]
+FAILED: Final[int]
+INVALID: Final[int]
+NEWER_FORMAT: Final[int]
+LOCKED: Final[int]
+EXISTS: Final[int]
+SNAPSHOT_TOO_OLD: Final[int]
+FEED_LOST: Final[int]
+NOT_LEADER: Final[int]
+COMMIT_UNKNOWN: Final[int]
+READ_ONLY: Final[int]
 
 def register_exception(status: int, error_class: Callable[..., BaseException]) -> None:
     """Let `status` be raised as `error_class(message, path=, offset=, errno=)`."""

@@ -13,6 +13,14 @@ cdef extern from *:
     """
     uint64_t *phantomdb_detail_storage
 
+# The statuses for Python. A plain assignment would refer to the C constant of the same name.
+globals().update(
+    NO_MEMORY=NO_MEMORY, IO_ERROR=IO_ERROR, NO_SPACE=NO_SPACE, CORRUPTION=CORRUPTION, CLOSED=CLOSED,
+    SNAPSHOT_CLOSED=SNAPSHOT_CLOSED, FORKED=FORKED, CONFLICT=CONFLICT, TOO_LARGE=TOO_LARGE, NOT_FOUND=NOT_FOUND,
+    FAILED=FAILED, INVALID=INVALID, NEWER_FORMAT=NEWER_FORMAT, LOCKED=LOCKED, EXISTS=EXISTS,
+    SNAPSHOT_TOO_OLD=SNAPSHOT_TOO_OLD, FEED_LOST=FEED_LOST, NOT_LEADER=NOT_LEADER, COMMIT_UNKNOWN=COMMIT_UNKNOWN,
+    READ_ONLY=READ_ONLY)
+
 cdef dict _exceptions = {}          # status -> exception class, filled by core/errors.py
 
 

@@ -29,6 +29,7 @@ from .gaps cimport gaps_clear
 from .hashing cimport key_hash, slot_of_hash
 from .keys cimport Key, PREFIX_BYTES, bound_build, key_build, key_free
 from .keyspace cimport Payload, load_value, payload_add, read_key
+from .limits cimport MAX_READ_BYTES, MAX_READ_KEYS
 from .own_rows cimport own_rows_cursor
 from .platform cimport load_u64, sub_u32
 from .read_set cimport (read_set_add_key, read_set_begin_range, read_set_clear, read_set_extend_range,
@@ -43,8 +44,6 @@ from .write_set cimport (write_set_add, write_set_clear, write_set_count, write_
 cdef enum:
     QUICK_BYTES = 2048
     QUICK_KEYS = 16
-    MAX_READ_KEYS = 1 << 20          # core/storage/limits.py has the same
-    MAX_READ_BYTES = 256 << 20
 
 cdef object _closed_error = None     # core/transactions.py sets the class for a transaction that has ended
 

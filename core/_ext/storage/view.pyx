@@ -12,6 +12,7 @@ from libc.string cimport memcpy
 from .block cimport KIND_DELETE
 from .census cimport VIEW, count_birth, count_death
 from .cursor cimport Cursor, Found, RangeTombstone, compare_keys
+from .limits cimport MAX_LEVELS
 from .memtable cimport (Memtable, memtable_cursor, memtable_get, memtable_prefetch, memtable_release, memtable_retain)
 from .merge cimport covering_tombstone
 from .platform cimport add_u32, load_u32, relaxed_u64, sub_u32
@@ -173,10 +174,6 @@ cdef Table *_table_of_level(const Level *level, const char *key, size_t key_size
     if compare_keys(key, key_size, table.smallest, table.smallest_size) < 0:
         return NULL
     return table
-
-
-cdef enum:
-    MAX_LEVELS = 16
 
 
 cdef int _find_version(Partition *partition, const char *key, size_t key_size, uint64_t hash_value,
