@@ -21,9 +21,9 @@ def test_a_commit_beyond_the_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPat
         assert count.next(60).rows == [(0,)]
         token = db.timestamp
         db.sql("INSERT INTO item SELECT n, repeat('x', 200) FROM generate_series(1, ?::int) s (n)", [ROWS])
-        with pytest.raises(FeedLost, match="larger"):
+        with pytest.raises(FeedLost, match="too large"):
             changes.next(60)
-        with pytest.raises(FeedLost, match="larger"):
+        with pytest.raises(FeedLost, match="too large"):
             next(iter(db.changes(["item"], since=token)))
         assert count.next(60).steps == (("changed", 0, 0, (ROWS,)),)
         with db.changes(["item"], since=db.timestamp) as later:

@@ -317,7 +317,7 @@ def test_a_newer_file_and_a_renamed_one() -> None:
     with system.open(path_of(1), WRITE) as file:
         file.pwrite(original, 0)
     disk.rename(path_of(1), path_of(4))
-    with pytest.raises(CorruptionError, match="another number"):
+    with pytest.raises(CorruptionError, match="differs from its name"):
         ValueLogProbe(system, ROOT, MIB).read((4).to_bytes(8, "little") + pointer[8:])
 
 

@@ -30,7 +30,7 @@ class EngineControl:
     def set_background_failure(self, status: int) -> None:
         """Records that background work fails with `status` (0: it has recovered). Writers that would have to wait for
         that work get this error instead."""
-    def immutable_memtables(self, partition: int, until: int = 0) -> list[MemtableHandle]:
+    def immutable_memtables(self, partition_index: int, until: int = 0) -> list[MemtableHandle]:
         """Memtables that wait to be flushed, oldest first; with `until`, only those without later commits. Memtables
         with entries that lack a majority are left out: such entries may be rolled back, and must not reach a table."""
     def rotate_memtable(self, partition: int) -> bool:
