@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core.database import Database
-from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.errors import RetryableConflict, StorageError
+from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 
 SMALL: dict[str, Any] = {
     "memtable_bytes": 256 << 10, "table_bytes": 64 << 10, "block_bytes": 1024, "log_segment_bytes": 64 << 10,
@@ -218,3 +218,25 @@ def test_equals_a_dictionary(steps: list[tuple[str, int, int]]) -> None:
         assert dict(txn.kv.scan()) == own
         txn.rollback()
         assert dict(db.kv.scan()) == model
+
+
+def test_delete_range_reports_a_run_that_cannot_be_read() -> None:
+    """Whichever read fails: if delete_range() returns, the transaction's own writes in the range are gone."""
+    for reads in range(100):
+        disk = FaultyFileSystem(MemoryFileSystem())
+        with opened(disk) as db:
+            txn = db.transaction()
+            fill(txn, range(COUNT // 2))
+            disk.fail("pread", ".run", after=reads)
+            try:
+                txn.kv.delete_range()
+            except StorageError:
+                continue
+            else:
+                assert not disk.failures
+                disk.heal()
+                assert reads and not list(txn.kv.scan())
+                return
+            finally:
+                txn.rollback()
+    raise AssertionError("delete_range() never got through")

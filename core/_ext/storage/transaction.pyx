@@ -469,8 +469,8 @@ cdef class TransactionKeySpace:
                                        own.key, own.key_size, NULL, 0)
             moved = own.next(own)
         own.free(own)
-        if status < 0:
-            return raise_status(status)
+        if status < 0 or moved < 0:
+            return raise_status(status if status < 0 else moved)
         return 0
 
     def delete_range(self, start=None, stop=None):
