@@ -80,6 +80,16 @@ def test_savepoints(db: phantomdb.Database) -> None:
     assert list(db.kv.scan()) == [(b"a", b"1"), (b"c", b"3"), (b"z", b"0")]
 
 
+def test_own_writes_leaves_out_what_was_rolled_back(db: phantomdb.Database) -> None:
+    with db.transaction() as txn:
+        txn.kv.put(b"a", b"stays")
+        with pytest.raises(KeyError), txn.savepoint():
+            txn.kv.write({b"a": b"undone", b"b": b"undone"})
+            assert txn.kv.own_writes() == [(b"a", b"undone"), (b"b", b"undone")]
+            raise KeyError
+        assert txn.kv.own_writes() == [(b"a", b"stays")]
+
+
 def test_a_savepoint_in_a_transaction_that_ended(db: phantomdb.Database) -> None:
     txn = db.transaction()
     with pytest.raises(KeyError), txn.savepoint():

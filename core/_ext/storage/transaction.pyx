@@ -37,9 +37,9 @@ from .read_set cimport (read_set_add_key, read_set_begin_range, read_set_clear, 
 from .scan cimport Scan, open_scan
 from .spilled cimport check_spilled, settle_spilled
 from .status cimport BUSY, CLOSED, CONFLICT, NO_OFFSET, TOO_LARGE, error_detail, raise_status
-from .write_set cimport (write_set_add, write_set_clear, write_set_count, write_set_cursor, write_set_free,
-                         write_set_get, write_set_is_spilled, write_set_mark, write_set_may_have,
-                         write_set_new, write_set_payload, write_set_rollback, write_set_tombstones)
+from .write_set cimport (write_set_add, write_set_clear, write_set_count, write_set_free, write_set_get,
+                         write_set_is_spilled, write_set_mark, write_set_new, write_set_payload, write_set_rollback,
+                         write_set_tombstones)
 
 cdef enum:
     QUICK_BYTES = 2048
@@ -552,7 +552,6 @@ cdef class TransactionKeySpace:
         cdef TransactionCore core = self.core
         cdef Cursor *own = NULL
         cdef Key low, high
-        cdef bytes last = None
         cdef int moved, status
         cdef list pairs = []
         core.require_open()
@@ -561,18 +560,16 @@ cdef class TransactionKeySpace:
         try:
             bound_build(&low, self.prefix, start, False)
             bound_build(&high, self.prefix, stop, True)
-            if not write_set_may_have(core.writes, low.data, low.size, high.data, high.size):
-                return pairs
-            status = write_set_cursor(core.writes, &own)
+            status = own_rows_cursor(core.writes, low.data, low.size, high.data, high.size, 0, &own)
             if status < 0:
                 raise_status(status)
+            if own == NULL:
+                return pairs
             moved = own.seek(own, low.data, low.size)
             while moved == 1 and len(pairs) < limit and compare_keys(own.key, own.key_size, high.data, high.size) < 0:
-                key = own.key[PREFIX_BYTES:own.key_size]
-                if key != last:                             # the newest write of a key comes first
-                    last = key
-                    if own.kind != KIND_DELETE:
-                        pairs.append((key, load_value(core.engine, own.kind, own.value, own.value_size)))
+                if own.kind != KIND_DELETE:
+                    pairs.append((own.key[PREFIX_BYTES:own.key_size],
+                                  load_value(core.engine, own.kind, own.value, own.value_size)))
                 moved = own.next(own)
             if moved < 0:
                 raise_status(moved)
