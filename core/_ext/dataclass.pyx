@@ -353,7 +353,17 @@ def replace(instance, /, **changes):
     if not isinstance(instance, _Record):
         import dataclasses
         return dataclasses.replace(instance, **changes)
-    for item in fields_of(instance).parameters:
-        if item.name not in changes:
-            changes[item.name] = getattr(instance, item.name)
-    return type(instance)(**changes)
+    cdef _Fields fields = fields_of(instance)
+    cdef Py_ssize_t i, used_count = 0
+    cdef Field item
+    cdef list values = []
+    for i in range(PyTuple_GET_SIZE(fields.parameters)):
+        item = <Field> fields.parameters[i]
+        if item.name in changes:
+            values.append(changes[item.name])
+            used_count += 1
+        else:
+            values.append(value_of(instance, fields.members[i]))
+    if used_count == len(changes) and fields.positional_count == len(values):       # positions are much the faster
+        return type(instance)(*values)
+    return type(instance)(**{item.name: value for item, value in zip(fields.parameters, values)} | changes)
