@@ -18,6 +18,8 @@ from phantomdb.core.query.values.time_zones import zone_named
 if TYPE_CHECKING:
     from random import Random
 
+POSTGRESQL_VERSION = "15.0"              # the version whose rules we follow, which clients check
+
 
 class Sequences(Protocol):
     """Sequences by their names as written in the call, in the catalog and transaction of the statement."""

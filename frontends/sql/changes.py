@@ -25,7 +25,6 @@ from phantomdb.frontends.sql.scope import Scope
 from phantomdb.frontends.sql.subscripts import with_subscripts
 from phantomdb.frontends.sql.updatable_views import UpdatableView, updatable
 
-CHANGES = {"InsertStmt": "INSERT", "UpdateStmt": "UPDATE", "DeleteStmt": "DELETE", "MergeStmt": "MERGE"}
 _SYSTEM, _USER = "OVERRIDING_SYSTEM_VALUE", "OVERRIDING_USER_VALUE"
 _VALUES_ONLY = {"valuesLists", "limitOption", "op"}          # of a SelectStmt that is nothing but rows
 

@@ -35,7 +35,6 @@ from phantomdb.core.query.session import StalePlan
 from phantomdb.core.query.values.parameters import own_values
 from phantomdb.core.values import BIGINT, INT, Interval, Kind, Type, array, uuid_class
 from phantomdb.frontends.sql import parse
-from phantomdb.frontends.sql.changes import CHANGES, ChangeBinder
 from phantomdb.frontends.sql.collections import CollectionFields
 from phantomdb.frontends.sql.lifting import LONG_LIST, LongLists, Template, long_lists, row_text, template_of, unified
 from phantomdb.frontends.sql.names import Names
@@ -53,6 +52,7 @@ T = TypeVar("T")
 CACHED_TEXTS = 1000
 CACHED_PATHS = 100
 CACHED_CHARACTERS = 100_000              # of a text; longer ones are not kept, since their trees are large
+CHANGES = {"InsertStmt": "INSERT", "UpdateStmt": "UPDATE", "DeleteStmt": "DELETE", "MergeStmt": "MERGE"}
 _DEFINITIONS = {"CREATE", "ALTER", "DROP", "COMMENT", "TRUNCATE", "REFRESH", "REINDEX"}
 _WITH_PARAMETERS = {"", "SELECT", "WITH", "VALUES", "INSERT", "UPDATE", "DELETE", "MERGE", "EXPLAIN"}
 
@@ -497,6 +497,7 @@ class SqlSession:
             # for moments written without a zone
             with context.use(context.StatementContext(timezone=self.session.scope[1])):
                 if statement.kind in CHANGES:
+                    from phantomdb.frontends.sql.changes import ChangeBinder
                     bound, tag = ChangeBinder(queries).bind(statement.node), CHANGES[statement.kind]
                 else:
                     bound, tag = queries.settled(queries.bind(statement.node, may_lock=True)), "SELECT"

@@ -14,6 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core.query.context import POSTGRESQL_VERSION
 from phantomdb.core.query.values.intervals import read_interval
 from phantomdb.core.query.errors import (
     FeatureNotSupported, InvalidParameterValue, InvalidTransactionState, SyntaxFailure, UndefinedObject,
@@ -201,7 +202,6 @@ def _only(name: str, value: str, meaning: str) -> Setting:
 
 def _server_version() -> str:
     from phantomdb import __version__
-    from phantomdb.core.query.functions.system import POSTGRESQL_VERSION
     return f"{POSTGRESQL_VERSION} (PhantomDB {__version__})"
 
 

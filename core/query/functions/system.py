@@ -18,7 +18,6 @@ from phantomdb.core.query.values import coercion
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, TEXT, TIMESTAMPTZ, UUID_TYPE, Kind, Type, array
 
 _STARTED = datetime.datetime.now(datetime.UTC)
-POSTGRESQL_VERSION = "15.0"              # the version whose rules we follow, which clients check
 
 
 def _session(name: str, result: Type, python: Callable[..., Any], summary: str, arguments: tuple[Any, ...] = (),
@@ -28,7 +27,7 @@ def _session(name: str, result: Type, python: Callable[..., Any], summary: str, 
 
 def _version() -> str:
     from phantomdb import __version__
-    return f"PostgreSQL {POSTGRESQL_VERSION} (PhantomDB {__version__}, Python {sys.version.split()[0]})"
+    return f"PostgreSQL {context.POSTGRESQL_VERSION} (PhantomDB {__version__}, Python {sys.version.split()[0]})"
 
 
 def _schemas(with_implicit: bool) -> list[str]:
