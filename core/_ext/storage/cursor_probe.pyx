@@ -13,7 +13,8 @@ from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
 
 from .cursor cimport KEY_SLACK_BYTES, Cursor, RangeTombstone, compare_keys
-from .merge cimport ReadCursor, merge_cursor, read_cursor_free, read_cursor_new, read_cursor_next
+from .merge cimport merge_cursor
+from .read_cursor cimport ReadCursor, read_cursor_free, read_cursor_new, read_cursor_next
 from .status cimport IO_ERROR, NO_MEMORY, fail, raise_status
 
 cdef enum:

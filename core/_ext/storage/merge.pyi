@@ -1,1 +1,1 @@
-"""Merging cursors and the rule of visibility. Everything here is for C; see cursor_probe for a Python face."""
+"""The merging cursor. Nothing here is called from Python; tests use cursor_probe."""

@@ -4,7 +4,7 @@ from libc.stddef cimport size_t
 
 from .cursor cimport Cursor, RangeTombstone
 from .engine cimport Engine
-from .merge cimport ReadCursor
+from .read_cursor cimport ReadCursor
 from .view cimport View
 from .write_set cimport WriteSet
 

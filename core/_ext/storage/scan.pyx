@@ -20,9 +20,9 @@ from .engine cimport Engine
 from .gaps cimport Dead, gaps_add, gaps_new
 from .guard cimport guard_enter, guard_exit
 from .keys cimport Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, key_free
-from .merge cimport (ReadCursor, merge_cursor, read_cursor_add_watermark, read_cursor_free, read_cursor_new,
-                     read_cursor_next)
+from .merge cimport merge_cursor
 from .platform cimport load_ptr, load_u64
+from .read_cursor cimport ReadCursor, read_cursor_add_watermark, read_cursor_free, read_cursor_new, read_cursor_next
 from .status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, fail, raise_status
 from .values cimport ValuePointer, value_log_read
 from .view cimport View, view_release, view_retain, view_source_limit, view_sources, view_tombstones

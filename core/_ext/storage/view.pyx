@@ -14,8 +14,8 @@ from .census cimport VIEW, count_birth, count_death
 from .cursor cimport Cursor, Found, RangeTombstone, compare_keys
 from .limits cimport MAX_LEVELS
 from .memtable cimport (Memtable, memtable_cursor, memtable_get, memtable_prefetch, memtable_release, memtable_retain)
-from .merge cimport covering_tombstone
 from .platform cimport add_u32, load_u32, relaxed_u64, sub_u32
+from .read_cursor cimport covering_tombstone
 from .status cimport NO_MEMORY, NO_OFFSET, fail
 from .table cimport Table, table_get, table_prefetch, table_prefetch_entry, table_release, table_retain
 from .table_cursor cimport tables_cursor

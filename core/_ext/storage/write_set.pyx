@@ -35,7 +35,7 @@ from .hashing cimport key_hash, slot_of_hash
 from .interpreter cimport PyThreadState, release_gil, restore_gil
 from .memtable cimport (memtable_add_tombstone, memtable_cursor, memtable_defer_order, memtable_get, memtable_insert,
                         memtable_new, memtable_release, memtable_restore_order)
-from .merge cimport covering_tombstone
+from .read_cursor cimport covering_tombstone
 from .runs cimport RunFolder, Runs, runs_add, runs_cursor, runs_free, runs_get, runs_join, runs_rollback
 from .status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
 
