@@ -80,7 +80,7 @@ class Node:
                          for name, work in (("raft", self._drive), ("raft-disk", self._sync))]
 
     def start(self) -> None:
-        self.log.replica.tell(self._waker)
+        self.log.replica.set_wake_fd(self._waker)
         for thread in (*self._threads, self._copying.thread):
             thread.start()
 
@@ -89,7 +89,7 @@ class Node:
         self._copying.stop()
         for thread in self._threads:
             thread.join()
-        self.log.replica.tell(-1)
+        self.log.replica.set_wake_fd(-1)
         self.log.follow()
         self.transport.close()                               # it may never have started
         os.close(self._waker)
@@ -192,7 +192,7 @@ class Node:
             if self._waker in ready:
                 ready.remove(self._waker)
                 os.eventfd_read(self._waker)
-            self.log.replica.rest()                          # commits from now on wake it again
+            self.log.replica.rearm_wake_fd()                 # commits from now on wake it again
             while self._calls:
                 self._calls.popleft()()
             is_due = time.monotonic() >= next_tick
@@ -206,7 +206,7 @@ class Node:
                         self.raft.lost(replica, time.monotonic())
                 self.raft.tick(time.monotonic())
                 self.log.replica.expire()
-            self.log.replica.hold(not self.raft.accepts)     # before an heir is told that it has all
+            self.log.replica.set_paused(not self.raft.accepts)  # before an heir is told that it has all
             self._finish(self.raft.turn(time.monotonic()))
             if self._arrived and not self._is_syncing:
                 self._install(self._arrived)
@@ -224,7 +224,7 @@ class Node:
             self.log.sync()                                  # term and vote outlive the database
             self.log.renew(self._replace(self._arrival))
             self._copying.source = OutgoingCheckpoints(self.log.store)
-            self.log.replica.tell(self._waker)
+            self.log.replica.set_wake_fd(self._waker)
             self.raft.restored(time.monotonic())
         self._arrived = None
         self._copying.resume()

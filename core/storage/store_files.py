@@ -86,7 +86,7 @@ class StoreFiles:
             self.file_system.sync_dir(os.path.dirname(self.directory))   # the folder's own name must be durable, too
         self._lock_file = self.file_system.lock(os.path.join(self.directory, LOCK))
         try:
-            if getattr(self._lock_file, "was_left", False):
+            if getattr(self._lock_file, "was_abandoned", False):
                 from phantomdb.core.temporary import remove_left
                 remove_left(options.temporary_folder)
             self._open(options)

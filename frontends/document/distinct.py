@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from phantomdb.core._ext.rows.document_rows import FOUND
+from phantomdb.core._ext.rows.document_rows import ROWS
 from phantomdb.core._ext.rows.document_scan import DocumentScan
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
@@ -44,7 +44,7 @@ def _each(documents: PlainDocuments, index: IndexLayout, path: tuple[str, ...]) 
             raise _Alike
         start, behind = entry[0], after(keys.prefix_of((value,)))
         scan = DocumentScan(documents.plain, documents.core, None, keys.codec, [(start, behind)])
-        while batch := scan.fetch(1, FOUND):
+        while batch := scan.fetch(1, ROWS):
             yield batch[0][2]
             if not (value is None or value is JSON_NULL) or None in path_values(batch[0][2], path):
                 break                                  # null and a missing field share a key: read on until one is null

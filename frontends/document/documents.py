@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from bson import ObjectId
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.rows.document_rows import COUNT, FOUND
+from phantomdb.core._ext.rows.document_rows import COUNT, ROWS
 from phantomdb.core._ext.rows.document_scan import DocumentScan
 from phantomdb.core._ext.rows.matcher import Matcher
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
@@ -324,7 +324,7 @@ class PlainDocuments(Documents):
 
     def find(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> Iterator[Match]:
         if filter_.is_id and hint is None and self.table.layout.expiry is None:
-            entry = self.plain.get(self.core, filter_.equalities[0][1], FOUND)
+            entry = self.plain.get(self.core, filter_.equalities[0][1], ROWS)
             return iter(()) if entry is None else iter((Match(entry[0], entry[2], -1, None, entry[1]),))
         return super().find(filter_, sort, limit, hint)
 
@@ -353,7 +353,7 @@ class PlainDocuments(Documents):
         scan, size, before = self.scan(access, filter_, wanted), self.first_batch, self.examined_count
         is_more = True
         while is_more:
-            batch = scan.fetch(size, FOUND)
+            batch = scan.fetch(size, ROWS)
             is_more, self.examined_count = bool(batch), before + scan.examined_count
             for row_key, data, document, position in batch:
                 yield Match(row_key, document, position, None, data)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core._ext.rows.document_rows import DOCUMENTS, FOUND, STALE
+from phantomdb.core._ext.rows.document_rows import DOCUMENTS, ROWS, STALE
 from phantomdb.core._ext.rows.writes import begin
 from phantomdb.core.catalog.objects import IndexState
 from phantomdb.core.query.fast.statements import FastChange
@@ -93,7 +93,7 @@ class FastCollection(FastChange):
         plain = self._plain
 
         def apply(core: TransactionCore, _parameters: Any) -> tuple[int, int] | None:
-            entry = plain.get(core, identity, FOUND)
+            entry = plain.get(core, identity, ROWS)
             if entry is None:
                 return 0, 0
             row_key, data, document, _ = entry

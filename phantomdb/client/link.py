@@ -85,7 +85,7 @@ class Link:
 
     def has_answered(self, number: int) -> bool:
         """Whether answer() last read this call's answer, even if Ctrl-C kept it from returning."""
-        return bool(self._frames.answered == number)
+        return bool(self._frames.last_answered == number)
 
     @property
     def is_unwritten(self) -> bool:
@@ -162,14 +162,14 @@ class SealedLink(Link):
                     if not is_command:
                         self._opened.feed(frames.message(message))
                 self.is_whole = True
-                if (answer := self._opened.found(number, codec)) is not None:
+                if (answer := self._opened.poll_answer(number, codec)) is not None:
                     return answer
                 self._frames.receive(self.socket.fileno(), self._timeout_ms)
         except OSError as error:
             raise _lost(error) from None
 
     def has_answered(self, number: int) -> bool:
-        return bool(self._opened.answered == number)
+        return bool(self._opened.last_answered == number)
 
 
 def _connected(address: Address) -> socket.socket:

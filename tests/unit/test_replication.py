@@ -45,12 +45,12 @@ def test_commits_wake_who_is_to_send_them() -> None:
     node.lead(1)
     fd = os.eventfd(0, os.EFD_NONBLOCK)
     try:
-        node.log.replica.tell(fd)
+        node.log.replica.set_wake_fd(fd)
         for _ in range(2):
             writes = [node.put(b"a", b"1"), node.put(b"b", b"1")]
             assert select.select([fd], [], [], 5)[0]
             assert os.eventfd_read(fd)
-            node.log.replica.rest()
+            node.log.replica.rearm_wake_fd()
             node.commit()
             assert [write.result(120) for write in writes] == [None, None]
     finally:
@@ -63,7 +63,7 @@ def test_clients_may_wait_without_a_thread() -> None:
     node = Node()
     node.lead(1)
     told = os.eventfd(0, os.EFD_NONBLOCK)
-    node.log.replica.tell_outcomes(told)
+    node.log.replica.set_outcome_fd(told)
     first, second = node.ask(b"a", b"1"), node.ask(b"b", b"2")
     with pytest.raises(BlockingIOError):
         os.eventfd_read(told)

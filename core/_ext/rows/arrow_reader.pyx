@@ -263,7 +263,7 @@ cdef class ArrowReader:
         cdef int status
         if scan.is_filling:
             raise ValueError("the scan is being read by another thread")
-        if scan.row_next == scan.row_count and scan.state:
+        if scan.row_next == scan.row_count and scan.is_at_end:
             raise StopIteration
         if scan.owner is not None:
             scan.owner.check_open()
@@ -291,7 +291,7 @@ cdef class ArrowReader:
         cdef int status
         while batch.length < self.batch_rows and batch_bytes(batch) < BATCH_TEXT_BYTES:
             if scan.row_next == scan.row_count:
-                if scan.state:
+                if scan.is_at_end:
                     return 0
                 status = scan.gather()
                 if status <= 0:

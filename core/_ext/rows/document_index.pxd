@@ -7,7 +7,7 @@ from ..values.field_path cimport PathReader
 from ..values.key_tuple cimport KeyCodec, KeyColumn
 from ..values.scalars cimport Buffer
 from .matcher cimport Matcher, Subject
-from .writes cimport Written
+from .writes cimport WrittenKeys
 
 cdef struct Entries:
     Buffer bytes                     # whole keys, back to back
@@ -48,7 +48,7 @@ cdef int identify(const KeyColumn *column, const char *row_key, size_t row_key_s
 cdef bint gather_entries(list indexes, const KeyColumn *id_column, const char *fields, size_t size, const char *row_key,
                          size_t row_key_size, Entries *out) except -1
 # Whether all unique keys among the entries are free. `written`: as for is_taken.
-cdef bint are_free(TransactionCore core, const Entries *entries, Written *written) except -1
+cdef bint are_free(TransactionCore core, const Entries *entries, WrittenKeys *written) except -1
 cdef int put_entries(TransactionCore core, const Entries *entries, const char *row_key, size_t row_key_size) except -1
 cdef int delete_entries(TransactionCore core, const Entries *entries) except -1
 # Updates the entries of a changed document. False: a unique key is taken, and nothing was written.

@@ -27,7 +27,7 @@ from ..values.scalars cimport (Buffer, VALUE_ANY, VALUE_ARRAY, VALUE_JSON, VALUE
                                buffer_free, buffer_init, is_scalar)
 from .matcher cimport Matcher, Subject, matcher_checked, matcher_test
 from .row_reader cimport ROWS_PREFIX
-from .writes cimport Written, add, is_taken
+from .writes cimport WrittenKeys, add, is_taken
 
 cdef enum:
     STACK_BYTES = 256
@@ -233,7 +233,7 @@ cdef bint gather_entries(list indexes, const KeyColumn *id_column, const char *f
         buffer_free(&ends)
 
 
-cdef bint are_free(TransactionCore core, const Entries *entries, Written *written) except -1:
+cdef bint are_free(TransactionCore core, const Entries *entries, WrittenKeys *written) except -1:
     cdef const char *entry
     cdef size_t size, i
     for i in range(entries_count(entries)):

@@ -8,12 +8,12 @@ from ..storage.transaction cimport TransactionCore
 from ..values.key_tuple cimport KeyColumn
 from ..values.scalars cimport Buffer
 from .document_index cimport DocumentIndex, Entries
-from .writes cimport Written
+from .writes cimport WrittenKeys
 
 cdef enum Form:                      # what a read returns for a document
     FORM_COUNT = 0                   # nothing: how many there are
     FORM_DOCUMENTS = 1               # the dict
-    FORM_FOUND = 2                   # (row key, record's object, dict, position of the matching element)
+    FORM_ROWS = 2                    # (row key, record's object, dict, position of the matching element)
     FORM_GROUPED = 3                 # nothing: it goes into the grouping
 
 cdef class DocumentRows:             # constant after construction
@@ -25,6 +25,6 @@ cdef class DocumentRows:             # constant after construction
     cdef int put_document(self, dict document, Buffer *key, Buffer *record, Buffer *id) except -1
     cdef dict document(self, const char *row_key, size_t row_key_size, const char *fields, size_t size,
                        tuple projection)
-    cdef bint insert_one(self, TransactionCore core, dict document, Written *written) except -1
+    cdef bint insert_one(self, TransactionCore core, dict document, WrittenKeys *written) except -1
     cdef int entries_of_rows(self, Scan scan, uint32_t first, size_t skipped, DocumentIndex index, Entries *out,
                              Buffer *ends) noexcept nogil

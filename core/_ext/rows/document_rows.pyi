@@ -10,7 +10,7 @@ from phantomdb.core._ext.values.key_tuple import KeyCodec
 STALE: Final[Any]
 COUNT: Final[int]
 DOCUMENTS: Final[int]
-FOUND: Final[int]
+ROWS: Final[int]
 
 class DocumentRows:
     """The documents of one definition of a collection; `prefix` and `keys` of its rows. A document is a dict with an
@@ -18,7 +18,7 @@ class DocumentRows:
 
     def __new__(cls, engine: Engine, prefix: bytes, keys: KeyCodec, indexes: Iterable[DocumentIndex]) -> Self: ...
     def decode(self, row_key: bytes, fields: bytes) -> dict[str, Any]:
-        """Decodes the row key and fields of a FOUND result."""
+        """Decodes the row key and fields of a ROWS result."""
     def get(self, core: TransactionCore | None, identity: object, form: int = 1, version: bytes | None = None) -> Any:
         """The document with this _id, in the form of DocumentScan.fetch(); None: there is none. If `core` is None,
         reads the newest commit, and returns STALE if the catalog's version row differs from `version`."""

@@ -35,12 +35,12 @@ from .document_index cimport (DocumentIndex, Entries, are_free, delete_entries, 
                               put_entries)
 from .matcher cimport Subject, matcher_checked
 from .row_reader cimport ROWS_PREFIX, ROW_STACK_BYTES, _RowKeys, _Rows, is_current, read_committed, read_own
-from .writes cimport Written, add, is_taken
+from .writes cimport WrittenKeys, add, is_taken
 
 STALE = _row_reader.STALE
 COUNT = FORM_COUNT
 DOCUMENTS = FORM_DOCUMENTS
-FOUND = FORM_FOUND
+ROWS = FORM_ROWS
 
 cdef enum:
     STACK_BYTES = 256
@@ -193,8 +193,8 @@ cdef class DocumentRows:
         return self.insert_one(core, document, NULL)
 
     def insert_many(self, TransactionCore core not None, list documents not None):
-        cdef Written own
-        cdef Written *written = &own if write_set_count(core.writes) == 0 else NULL
+        cdef WrittenKeys own
+        cdef WrittenKeys *written = &own if write_set_count(core.writes) == 0 else NULL
         cdef Py_ssize_t count = 0
         core.require_open()
         own.slots, own.size, own.count = NULL, 0, 0
@@ -207,7 +207,7 @@ cdef class DocumentRows:
             free(own.slots)
         return count
 
-    cdef bint insert_one(self, TransactionCore core, dict document, Written *written) except -1:
+    cdef bint insert_one(self, TransactionCore core, dict document, WrittenKeys *written) except -1:
         cdef char key_storage[STACK_BYTES]
         cdef char id_storage[STACK_BYTES]
         cdef char record_storage[ROW_STACK_BYTES]
@@ -289,7 +289,7 @@ cdef class DocumentRows:
                     bytes stop not None, limit=None):
         cdef Entries entries
         cdef Buffer ends                                    # size_t of each row: the end of its entries
-        cdef Written written
+        cdef WrittenKeys written
         cdef _Rows rows = _Rows.__new__(_Rows)
         cdef Scan scan
         cdef Row *row

@@ -23,5 +23,5 @@ class DocumentScan:
     def group(self, grouping: Grouping) -> None:
         """Adds all documents to the groups. ValueError: a value needs the general path."""
     def fetch(self, most: int, form: int = 1) -> Any:
-        """Up to `most` documents; fewer if they are large, none at the end. DOCUMENTS: a list of them. FOUND: (row key,
+        """Up to `most` documents; fewer if they are large, none at the end. DOCUMENTS: a list of them. ROWS: (row key,
         encoded fields, document, position of the element that matched or -1) of each. COUNT: their number."""

@@ -12,7 +12,7 @@ from ..values.key_tuple cimport KeyCodec
 from ..values.scalars cimport Buffer, buffer_free, buffer_init
 from .document_groups cimport Grouping
 from .document_index cimport fields_of, identify
-from .document_rows cimport DocumentRows, FORM_COUNT, FORM_DOCUMENTS, FORM_FOUND, FORM_GROUPED
+from .document_rows cimport FORM_COUNT, FORM_DOCUMENTS, FORM_GROUPED, FORM_ROWS, DocumentRows
 from .matcher cimport Matcher, Subject, matcher_checked, matcher_test
 from .row_reader cimport ROW_STACK_BYTES, _RowKeys, _Rows, read_own
 
@@ -67,7 +67,7 @@ cdef class DocumentScan:
                 self.rows.leave()
         finally:
             self.is_running = False
-        return results if form == FORM_DOCUMENTS or form == FORM_FOUND else count
+        return results if form == FORM_DOCUMENTS or form == FORM_ROWS else count
 
     def group(self, Grouping grouping not None):
         self.grouping = grouping

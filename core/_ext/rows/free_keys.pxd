@@ -4,7 +4,7 @@ from libc.stddef cimport size_t
 
 from ..storage.transaction cimport TransactionCore
 from ..values.scalars cimport Buffer
-from .writes cimport Written
+from .writes cimport WrittenKeys
 
 cdef class FreeKeys:                 # of the rows that one call adds to a table
     cdef Buffer last                 # whole key of the row before; empty: there is none
@@ -17,6 +17,6 @@ cdef class FreeKeys:                 # of the rows that one call adds to a table
     cdef size_t run_index
     # As is_taken(). `number`: the key's only value, where that is a whole number; else `has_number` is False.
     cdef bint is_taken(self, TransactionCore core, const char *key, size_t key_size, int64_t number, bint has_number,
-                       Written *written) except -1
+                       WrittenKeys *written) except -1
     cdef int look_up(self, TransactionCore core, const char *key, size_t key_size) except -1
     cdef int remember(self, TransactionCore core, const char *key, size_t key_size, bint follows) except -1

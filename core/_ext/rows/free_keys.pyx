@@ -17,10 +17,10 @@ from ..storage.read_set cimport read_set_begin_range, read_set_extend_range
 from ..storage.scan cimport Scan, open_scan
 from ..storage.status cimport raise_status
 from ..storage.transaction cimport TransactionCore
-from ..storage.write_set cimport write_set_is_behind
+from ..storage.write_set cimport write_set_ends_before
 from ..values.scalars cimport buffer_append, buffer_byte, buffer_free, buffer_init
 from .row_reader cimport ROWS_PREFIX, remember
-from .writes cimport Written, is_taken
+from .writes cimport WrittenKeys, is_taken
 
 cdef enum:
     TABLE_BYTES = 5                  # of a key: prefix and id
@@ -43,14 +43,14 @@ cdef class FreeKeys:
         buffer_free(&self.next_taken)
 
     cdef bint is_taken(self, TransactionCore core, const char *key, size_t key_size, int64_t number, bint has_number,
-                       Written *written) except -1:
+                       WrittenKeys *written) except -1:
         cdef bint follows = has_number and self.last.size and number == self.last_number + 1
         cdef bint is_free = False
         if self.last.size == 0 or compare_keys(self.last.data, self.last.size, key, key_size) >= 0:
             self.in_order, self.has_looked_up = 0, False
         else:
             self.in_order += 1
-        if self.in_order >= ROWS_BEFORE_LOOKUP and write_set_is_behind(core.writes, key, key_size):
+        if self.in_order >= ROWS_BEFORE_LOOKUP and write_set_ends_before(core.writes, key, key_size):
             if not self.has_looked_up or (self.next_taken.size and compare_keys(key, key_size, self.next_taken.data,
                                                                                 self.next_taken.size) >= 0):
                 if self.has_looked_up and self.served < ROWS_BEFORE_LOOKUP:

@@ -10,8 +10,7 @@ from operator import itemgetter
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 
 from .row_expressions cimport RowExpression
-from .row_operators cimport (Execution, Operator, as_key, fill, passes, picked, pull, restore, start,
-                             values_of)
+from .row_operators cimport Execution, Operator, as_key, fill, passes, pick, pull, restore, start, values_of
 
 # What an aggregate does with the values of a group.
 COUNT_ROWS, COUNT, ADD, LEAST, GREATEST, GATHER, CALL = range(7)
@@ -95,7 +94,7 @@ cdef class SortRows(Collector):
                     if function is not None:
                         value = function(value)
                 row.append(value)
-            row.append(picked(frame, self.saved))
+            row.append(pick(frame, self.saved))
             rows.append(row)
         for i in range(count - 1, -1, -1):
             is_descending, nulls_first = self.directions[i]
@@ -128,7 +127,7 @@ cdef class WindowRows(Collector):
         cdef RowExpression expression
         while pull(self.source, execution):
             inputs.append(tuple([expression.value(frame) for expression in self.expressions]))
-            rows.append(picked(frame, self.own))
+            rows.append(pick(frame, self.own))
         return [rows[number] + values for number, values in self.compute(inputs)]
 
 
@@ -363,7 +362,7 @@ cdef class KeyedRows(Operator):
             while pull(self.source, execution):
                 key = hash_key(self.key, self.functions, execution.frame)
                 if key is not None:
-                    self.table.setdefault(key, []).append(picked(execution.frame, self.saved))
+                    self.table.setdefault(key, []).append(pick(execution.frame, self.saved))
         self.matches = self.table.get(probe, self.matches)
         return 0
 
@@ -422,7 +421,7 @@ cdef class HashJoin(Operator):
         while pull(self.right, execution):
             key = hash_key(self.right_key, self.functions, execution.frame)
             if key is not None:
-                self.table.setdefault(key, []).append(picked(execution.frame, self.saved))
+                self.table.setdefault(key, []).append(pick(execution.frame, self.saved))
         return 0
 
     cdef int next(self, Execution execution) except -1:
@@ -483,7 +482,7 @@ cdef class AppendRows(Operator):
     cdef int next(self, Execution execution) except -1:
         while True:
             if pull(<Operator> self.inputs[self.at], execution):
-                restore(execution.frame, self.targets, picked(execution.frame, <tuple> self.sources[self.at]))
+                restore(execution.frame, self.targets, pick(execution.frame, <tuple> self.sources[self.at]))
                 return 1
             if self.at + 1 == len(self.inputs):
                 return 0
@@ -538,7 +537,7 @@ cdef class CommonRows:
         start(source, execution)
         while pull(source, execution):
             execution.count_row()
-            rows.append(picked(execution.frame, outputs))
+            rows.append(pick(execution.frame, outputs))
         return rows
 
     cdef list unseen(self, list rows, set seen):

@@ -24,7 +24,7 @@ from ..values.record cimport (FIELD_MISSING, FIELD_NULL, Record, RecordCodec, Va
                               record_put, row_values)
 from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
 from .row_reader cimport ROWS_PREFIX, _Rows, read_own
-from .writes cimport Written, add, is_taken
+from .writes cimport WrittenKeys, add, is_taken
 
 cdef enum:
     STACK_BYTES = 512
@@ -254,7 +254,7 @@ cdef bint put_sorted(TransactionCore core, const Buffer *bytes, Buffer *entries)
     cdef size_t count = entries.size // sizeof(Entry), i
     cdef const char *p
     cdef Entry *entry = <Entry *> entries.data
-    cdef Written written
+    cdef WrittenKeys written
     cdef Buffer owner
     with nogil:
         sort_entries(bytes, entries)

@@ -30,7 +30,7 @@ cdef class Operator:
     cdef int finish(self) except -1
 
 # A tuple of what stands at some positions of the frame, and the reverse; `fill` puts a whole row from `base` on.
-cdef tuple picked(list frame, tuple positions)
+cdef tuple pick(list frame, tuple positions)
 cdef int restore(list frame, tuple positions, tuple row) except -1
 cdef int fill(list frame, Py_ssize_t base, tuple row) except -1
 # Whether all tests are true.

@@ -46,7 +46,7 @@ class TooManyRows(Exception):
 
 # -------------------------------------------------------------------- rows in the frame
 
-cdef tuple picked(list frame, tuple positions):
+cdef tuple pick(list frame, tuple positions):
     cdef Py_ssize_t i, count = PyTuple_GET_SIZE(positions)
     cdef tuple row = PyTuple_New(count)
     cdef object value
@@ -69,7 +69,7 @@ cdef int fill(list frame, Py_ssize_t base, tuple row) except -1:
 
 
 cdef int restore(list frame, tuple positions, tuple row) except -1:
-    """Puts back what picked() has taken."""
+    """The reverse of pick()."""
     cdef Py_ssize_t i
     for i in range(PyTuple_GET_SIZE(positions)):
         frame[<Py_ssize_t> <object> PyTuple_GET_ITEM(positions, i)] = <object> PyTuple_GET_ITEM(row, i)
@@ -187,7 +187,7 @@ cdef class RowProgram:
                 subquery.begin(execution)
             start(self.root, execution)
             while pull(self.root, execution):
-                found.append(picked(execution.frame, self.outputs))
+                found.append(pick(execution.frame, self.outputs))
             return found
         finally:
             self.read_count = execution.read_count
@@ -566,7 +566,7 @@ cdef class SubqueryRows:
         found = []
         start(self.root, execution)
         while pull(self.root, execution):
-            found.append(picked(execution.frame, self.outputs))
+            found.append(pick(execution.frame, self.outputs))
             if len(found) == self.limit:
                 break
         if not self.is_correlated:

@@ -51,8 +51,8 @@ cdef class RowReader:
     cdef uint32_t count
     cdef RowOutput *outputs          # [count]
     cdef uint32_t key_depth          # key values up to the last that is asked for
-    cdef bint has_number             # of the key only the output `number_place` comes, which is a whole number
-    cdef uint32_t number_place
+    cdef bint has_number             # of the key only the output `number_output` comes, which is a whole number
+    cdef uint32_t number_output
     cdef bint reads_record
     cdef bint has_bytes              # of the row key or the whole record
     cdef tuple defaults              # [count]: of fields the record was written without

@@ -23,7 +23,7 @@ from libc.stdlib cimport free, malloc
 from libc.string cimport memcmp, memcpy
 
 from ..storage.block cimport KIND_DELETE, KIND_POINTER
-from ..storage.cursor cimport Found
+from ..storage.cursor cimport VersionRef
 from ..storage.engine cimport Engine
 from ..storage.guard cimport guard_enter, guard_exit
 from ..storage.hashing cimport key_hash, slot_of_hash
@@ -38,7 +38,7 @@ from ..storage.write_set cimport write_set_get
 from ..values.field_path cimport FIELD_OTHER, FieldPath, path_find
 from ..values.field_path import FieldMismatch
 from ..values.key_tuple cimport KeyCodec, key_read
-from ..values.key_values cimport Source, read_int
+from ..values.key_values cimport KeyReader, read_int
 from ..values.record cimport (FIELD_MISSING, FIELD_NULL, FIELD_VALUE, Record, RecordCodec, record_get, record_open,
                               value_to_python)
 from ..values.scalars cimport VALUE_INT, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
@@ -98,7 +98,7 @@ cdef inline uint32_t partition_for(Engine engine, const char *key, size_t key_si
 cdef int read_once(Engine engine, const char *key, size_t key_size, uint64_t hash_value, uint64_t snapshot,
                    bint may_block, Buffer *out) noexcept nogil:
     """1 or 0, as read_committed; BUSY: must wait for the disk and may not."""
-    cdef Found found
+    cdef VersionRef found
     cdef uint32_t partition = partition_for(engine, key, key_size)
     cdef uint32_t token
     cdef int status
@@ -130,7 +130,7 @@ cdef int read_committed(Engine engine, const char *key, size_t key_size, uint64_
 
 
 cdef int read_own(TransactionCore core, const char *key, size_t key_size, bint is_validated, Buffer *out) except -1:
-    cdef Found found
+    cdef VersionRef found
     cdef uint64_t hash_value = key_hash(key, key_size)
     cdef int status = write_set_get(core.writes, key, key_size, hash_value, &found)
     if status < 0:
@@ -200,10 +200,10 @@ cdef class RowReader:
         self.restores = tuple([restore for _, _, _, restore in given])
         for i in range(self.count):
             if self.outputs[i].source == ROW_FROM_KEY:
-                self.has_number = self.number_place == 0 and self.key_depth == 1 and self.restores[i] is None and (
+                self.has_number = self.number_output == 0 and self.key_depth == 1 and self.restores[i] is None and (
                     keys.column_array[0].kind == VALUE_INT)
-                self.number_place = i + 1
-        self.number_place -= self.has_number
+                self.number_output = i + 1
+        self.number_output -= self.has_number
 
     def __dealloc__(self):
         free(self.outputs)
@@ -394,7 +394,7 @@ cdef class RowReader:
         cdef uint32_t i
         cdef int state
         if self.has_number:
-            self.decode_number(row_key, row_key_size, &out[self.number_place])
+            self.decode_number(row_key, row_key_size, &out[self.number_output])
         elif self.key_depth:
             self.decode_key(row_key, row_key_size, out)
         if self.reads_record:
@@ -415,14 +415,14 @@ cdef class RowReader:
         return 0
 
     cdef int decode_number(self, const char *p, size_t size, PyObject **out) except -1:
-        cdef Source source
+        cdef KeyReader reader
         cdef int64_t number
-        source.p, source.end = <const uint8_t *> p, <const uint8_t *> p + size
-        source.mask = self.keys.column_array[0].mask
-        if size and source.p[0] == self.keys.column_array[0].null_byte:
+        reader.p, reader.end = <const uint8_t *> p, <const uint8_t *> p + size
+        reader.mask = self.keys.column_array[0].mask
+        if size and reader.p[0] == self.keys.column_array[0].null_byte:
             put(out, None)
             return 0
-        checked(read_int(&source, &number))
+        checked(read_int(&reader, &number))
         put(out, number)
         return 0
 
@@ -489,7 +489,7 @@ cdef class _Rows:
         """The next row, borrowed until the next call; NULL at the end."""
         cdef Scan scan = self.scan
         cdef Row *row
-        if scan.row_next == scan.row_count and (scan.state or scan.refill() == 0):
+        if scan.row_next == scan.row_count and (scan.is_at_end or scan.refill() == 0):
             return NULL
         row = &scan.rows[scan.row_next]
         scan.row_next += 1
@@ -498,7 +498,7 @@ cdef class _Rows:
         return row
 
     cdef int64_t skip(self, uint64_t count) except -1:
-        cdef int64_t passed = self.scan.pass_rows(count)
+        cdef int64_t passed = self.scan.skip_rows(count)
         if passed and self.tracked is not None and self.tracked.is_tracked:
             self.last = PyBytes_FromStringAndSize(self.scan.cursor.key + PREFIX_BYTES,
                                                   self.scan.cursor.key_size - PREFIX_BYTES)

@@ -8,7 +8,7 @@ from ..values.scalars cimport Buffer
 from .document_index cimport Entries
 from .free_keys cimport FreeKeys
 from .row_format cimport RowFormat, RowValues
-from .writes cimport Written
+from .writes cimport WrittenKeys
 
 cdef enum:
     WORK_STACK_BYTES = 1024
@@ -50,7 +50,7 @@ cdef class RowWriter:
                                Entries *out) except -1
     cdef int put_key(self, Work *work, object row_id) except -1
     # Of the values in `work.now`. `keys`: None where the row comes alone.
-    cdef bint insert_row(self, TransactionCore core, object row_id, Written *written, FreeKeys keys,
+    cdef bint insert_row(self, TransactionCore core, object row_id, WrittenKeys *written, FreeKeys keys,
                          Work *work) except -1
     cdef bint is_in_key(self, uint32_t position) noexcept
     cdef bint read_row(self, TransactionCore core, bytes row_key, bytes record, bint with_key, Work *work) except -1

@@ -35,7 +35,7 @@ from .row_expressions cimport none_is_false
 from .row_format cimport (ColumnIndex, RowFormat, RowValues, delete_sorted, position_array, row_values_free,
                           row_values_init)
 from .row_reader cimport read_own
-from .writes cimport Written, add, is_taken
+from .writes cimport WrittenKeys, add, is_taken
 
 cdef extern from "Python.h":
     Py_ssize_t PyUnicode_GET_LENGTH(object text) noexcept
@@ -251,8 +251,8 @@ cdef class RowWriter:
         from `first_id`. `is_raw`: whether the columns take the values as they are (takes()) is looked at, too.
         `parents`: where the rows that foreign keys point to must be."""
         cdef bint is_alone = type(rows) is list and len(rows) == 1
-        cdef Written own
-        cdef Written *written = &own if write_set_count(core.writes) == 0 and not is_alone else NULL
+        cdef WrittenKeys own
+        cdef WrittenKeys *written = &own if write_set_count(core.writes) == 0 and not is_alone else NULL
         cdef size_t count = 0
         cdef tuple values
         cdef object row_id = None
@@ -289,7 +289,7 @@ cdef class RowWriter:
             self.end(&work)
         return count
 
-    cdef bint insert_row(self, TransactionCore core, object row_id, Written *written, FreeKeys keys,
+    cdef bint insert_row(self, TransactionCore core, object row_id, WrittenKeys *written, FreeKeys keys,
                          Work *work) except -1:
         cdef const ValueBytes *value
         cdef const char *row_key

@@ -103,7 +103,7 @@ cdef class LoneChanges:
         return result
 
 
-cdef inline size_t written_place(const Written *written, uint64_t hash_value) noexcept nogil:
+cdef inline size_t written_place(const WrittenKeys *written, uint64_t hash_value) noexcept nogil:
     """Where the hash is, or the free place where it belongs."""
     cdef size_t place = hash_value & (written.size - 1)
     while written.slots[place] and written.slots[place] != hash_value:
@@ -111,8 +111,8 @@ cdef inline size_t written_place(const Written *written, uint64_t hash_value) no
     return place
 
 
-cdef int written_add(Written *written, uint64_t hash_value) except -1:
-    cdef Written larger
+cdef int written_keys_add(WrittenKeys *written, uint64_t hash_value) except -1:
+    cdef WrittenKeys larger
     cdef size_t i
     hash_value |= 1                  # none is 0
     if 2 * written.count >= written.size:
@@ -132,7 +132,7 @@ cdef int written_add(Written *written, uint64_t hash_value) except -1:
     return 0
 
 
-cdef bint is_taken(TransactionCore core, const char *key, size_t key_size, Written *written) except -1:
+cdef bint is_taken(TransactionCore core, const char *key, size_t key_size, WrittenKeys *written) except -1:
     """Whether there is something at a key that is to be written now. The commit validates it."""
     cdef uint64_t hash_value
     if written == NULL:
@@ -143,7 +143,7 @@ cdef bint is_taken(TransactionCore core, const char *key, size_t key_size, Writt
     remember(core, key, key_size, hash_value)
     if read_committed(core.engine, key, key_size, hash_value, core.snapshot_ts, NULL):
         return True
-    written_add(written, hash_value)
+    written_keys_add(written, hash_value)
     return False
 
 

@@ -326,17 +326,17 @@ cdef class CacheProbe:
         cdef uint32_t token
         cdef size_t index, word
         cdef Frame *frame
-        cdef bint hold
+        cdef bint owned_set
         with nogil:
             for round_number in range(rounds):
                 state = state * <uint64_t> 6364136223846793005 + <uint64_t> 1442695040888963407
                 index = <size_t> ((state >> 33) % self.slot_count)
-                hold = (state >> 40) & 1
+                owned_set = (state >> 40) & 1
                 token = guard_enter(self.guard)
                 frame = <Frame *> load_ptr(<void **> &self.slots[index])
                 if frame == NULL:
                     misses += 1
-                    hold = True
+                    owned_set = True
                     frame = frame_new(self.cache.pool, frame_words * sizeof(uint64_t))
                     if frame == NULL:
                         guard_exit(self.guard, token)
@@ -347,15 +347,15 @@ cdef class CacheProbe:
                 else:
                     hits += 1
                     frame_touch(frame)
-                    if hold:
+                    if owned_set:
                         frame_retain(frame)
-                if hold:
+                if owned_set:
                     guard_exit(self.guard, token)
                 for word in range(frame_words):
                     if (<uint64_t *> frame.data)[word] != index:
                         damaged += 1
                         break
-                if hold:
+                if owned_set:
                     frame_release(frame)
                 else:
                     guard_exit(self.guard, token)

@@ -29,9 +29,9 @@ from libc.string cimport memcpy
 from .block cimport KIND_DELETE, KIND_POINTER
 from .cursor cimport Cursor, RangeTombstone, compare_keys
 from .files cimport FileSystem, FileSystemHandle, fs_sync_dir, fs_unlink
-from .held cimport Held, hold, holds, key_after
 from .memtable cimport MemtableHandle, memtable_cursor
 from .merge cimport merge_cursor
+from .owned_bytes cimport OwnedBytes, key_after, owned_equals, owned_set
 from .platform cimport (load_ptr, load_u32, monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
                         sleep_us, store_u32)
 from .retention cimport Retention
@@ -196,7 +196,7 @@ cdef class _Job:
     cdef ValueLog *values
 
     # the current key
-    cdef Held key
+    cdef OwnedBytes key
     cdef size_t versions_kept        # of this key, written to the output
     cdef uint64_t *pending_deletes   # timestamps; written only when an older version stays
     cdef size_t pending_count, pending_capacity
@@ -206,8 +206,8 @@ cdef class _Job:
     cdef const char *path
     cdef uint64_t number
     cdef uint64_t charged_bytes      # reported to the rate limiter
-    cdef Held last_key               # the last key written to any output
-    cdef Held cut                    # tombstones before this are in earlier outputs; data NULL: nothing is cut
+    cdef OwnedBytes last_key         # the last key written to any output
+    cdef OwnedBytes cut              # tombstones before this are in earlier outputs; data NULL: nothing is cut
 
     # the outcome
     cdef object error                # a Python exception that stopped the run
@@ -215,7 +215,7 @@ cdef class _Job:
     cdef CompactionResult result
     cdef Garbage *garbage
     cdef size_t garbage_count, garbage_capacity, garbage_last
-    cdef Held value                  # being relocated
+    cdef OwnedBytes value            # being relocated
 
     def __dealloc__(self):
         cdef size_t i
@@ -306,8 +306,8 @@ cdef class _Job:
         cdef uint64_t ts = source.ts
         cdef int status
         cdef size_t i
-        if self.result.entries_in == 0 or not holds(&self.key, source.key, source.key_size):
-            if hold(&self.key, source.key, source.key_size) < 0:
+        if self.result.entries_in == 0 or not owned_equals(&self.key, source.key, source.key_size):
+            if owned_set(&self.key, source.key, source.key_size) < 0:
                 return NO_MEMORY
             self.versions_kept = 0
             self.pending_count = 0
@@ -421,7 +421,7 @@ cdef class _Job:
             if status == 0 and self.writer == NULL:
                 status = self.open_output()
             if status == 0:
-                status = hold(&self.last_key, self.key.data, self.key.size)
+                status = owned_set(&self.last_key, self.key.data, self.key.size)
             if status < 0:
                 return status
         if kind == KIND_POINTER and self.relocate_count:
@@ -510,7 +510,7 @@ cdef class _Job:
         table_writer_free(self.writer)
         self.writer = NULL
         if status == 0 and not last:
-            status = hold(&self.cut, key_after(&self.last_key), self.last_key.size + 1)
+            status = owned_set(&self.cut, key_after(&self.last_key), self.last_key.size + 1)
         return status
 
     cdef int record(self, const TableSummary *summary, const char *largest, size_t largest_size) noexcept with gil:

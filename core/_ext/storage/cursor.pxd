@@ -43,7 +43,7 @@ cdef struct RangeTombstone:
     uint64_t ts
 
 # What a point lookup found; `value` is borrowed as its source says.
-cdef struct Found:
+cdef struct VersionRef:
     int kind
     uint64_t ts
     const char *value

@@ -13,7 +13,7 @@ from libc.stddef cimport size_t
 from .cache cimport Cache
 from .claims cimport Claims
 from .files cimport FileSystem
-from .gaps cimport Dead, Gaps
+from .gaps cimport DeadKeys, Gaps
 from .guard cimport Guard
 from .log cimport Log
 from .platform cimport condition_t, mutex_t
@@ -149,11 +149,12 @@ cdef class Engine:
     cdef int settle(self, Validation *validation, const char *payload, size_t size) noexcept nogil
     # The two halves of settle(), for writes that exceed one payload. Claims may remain after a failure.
     cdef int check_writes(self, Validation *validation, const char *payload, size_t size) noexcept nogil
-    cdef int hold(self, Claims *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil
+    cdef int add_claims(self, Claims *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil
     cdef int _check_locked(self, Validation *validation, const char *payload, size_t size) noexcept nogil
-    cdef int _hold_locked(self, Claims *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil
+    cdef int _add_claims_locked(self, Claims *own, const ReadSet *reads, const char *payload,
+                                size_t size) noexcept nogil
     # Records a gap that a reader has found, unless it was written to since or a commit is in progress.
-    cdef void learn_gap(self, Dead *dead) noexcept nogil
+    cdef void learn_gap(self, DeadKeys *dead) noexcept nogil
     # Releases and frees a transaction's claims at its end.
     cdef void release(self, Claims *claims) noexcept nogil
     # Sleeps as long as back-pressure demands for earlier writes; called without locks and without the GIL.

@@ -20,14 +20,14 @@ from .block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
 from .cache cimport cache_free, cache_new, cache_set_budget
 from .claims cimport Claims, claims_add, claims_check, claims_free, claims_holder
 from .files cimport FileSystem
-from .gaps cimport Dead, gaps_add, gaps_cut, gaps_find, gaps_free, gaps_new
+from .gaps cimport DeadKeys, gaps_add, gaps_cut, gaps_find, gaps_free, gaps_new
 from .guard cimport guard_defer, guard_enter, guard_exit, guard_free, guard_new, guard_synchronize
 from .hashing cimport key_hash
-from .held cimport Held
 from .limits cimport MAX_MEMTABLES, MAX_PARTITIONS, TIMESTAMP_LOGICAL_BITS
 from .log cimport log_append, log_close, log_current_segment, log_wait_durable
 from .memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_add_tombstone, memtable_defer_order,
                         memtable_entry_bytes, memtable_insert, memtable_new, memtable_release)
+from .owned_bytes cimport OwnedBytes
 from .platform cimport (add_u32, add_u64, coarse_unix_ms, commit_clock, condition_broadcast, condition_destroy,
                         condition_init, condition_wait_ms, full_fence, load_u32, load_u64, monotonic_ns,
                         mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock, sleep_us, store_ptr,
@@ -272,7 +272,7 @@ cdef class Engine:
         cdef uint64_t hash_value
         cdef uint32_t slot
         cdef Operation operation
-        cdef Held edge
+        cdef OwnedBytes edge
         cdef int changed = 0
         edge.data, edge.capacity = NULL, 0
         if self.claims != NULL:
@@ -429,7 +429,7 @@ cdef class Engine:
         status = self._check_locked(validation, payload, size)
         is_stale = status == CONFLICT and own.locks_reads and error_detail().offset == <uint64_t> NO_OFFSET
         if status == 0 or is_stale:  # stale reads are claimed too, so that the retry cannot be stale
-            status = self._hold_locked(own, validation.reads, payload, size)
+            status = self._add_claims_locked(own, validation.reads, payload, size)
             if status == 0 and is_stale:
                 status = fail(CONFLICT, "others have changed rows that this one read", NULL, <uint64_t> NO_OFFSET)
         mutex_unlock(&self.commit_mutex)
@@ -444,7 +444,8 @@ cdef class Engine:
             guard_exit(self.guard, token)
         return status
 
-    cdef int _hold_locked(self, Claims *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil:
+    cdef int _add_claims_locked(self, Claims *own, const ReadSet *reads, const char *payload,
+                                size_t size) noexcept nogil:
         cdef int status = claims_add(self.claims, own, reads, payload, size)
         if status == 0 and not own.is_listed:
             own.next, own.is_listed = self.claims, True
@@ -458,14 +459,14 @@ cdef class Engine:
         mutex_unlock(&self.commit_mutex)
         return status
 
-    cdef int hold(self, Claims *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil:
+    cdef int add_claims(self, Claims *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil:
         cdef int status
         mutex_lock(&self.commit_mutex)
-        status = self._hold_locked(own, reads, payload, size)
+        status = self._add_claims_locked(own, reads, payload, size)
         mutex_unlock(&self.commit_mutex)
         return status
 
-    cdef void learn_gap(self, Dead *dead) noexcept nogil:
+    cdef void learn_gap(self, DeadKeys *dead) noexcept nogil:
         if not mutex_trylock(&self.commit_mutex):
             return
         if view_changed_range(self.view, dead.start.data, dead.start.size, dead.stop.data, dead.stop.size,

@@ -12,7 +12,7 @@ from libc.string cimport memcpy
 
 from .batch cimport Operation, operation_get, operation_put, operation_size, varint_put
 from .block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from .cursor cimport Found
+from .cursor cimport VersionRef
 from .engine cimport Engine
 from .guard cimport guard_enter, guard_exit
 from .hashing cimport key_hash, slot_of_hash
@@ -30,7 +30,7 @@ from .view cimport View, view_get
 cdef int _load_value(Engine engine, const Operation *operation, const ValuePointer *pointer, uint64_t index,
                      char *target) noexcept nogil:
     cdef ValuePointer moved
-    cdef Found version
+    cdef VersionRef version
     cdef uint32_t token
     cdef int status = value_log_read(engine.values, pointer, target)
     if status != NOT_FOUND and status != CORRUPTION:

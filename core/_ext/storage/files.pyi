@@ -11,7 +11,7 @@ CREATE: Final[int]
 WRITE: Final[int]
 """Open an existing file for reading and writing."""
 
-def hurry(is_hurried: bool) -> None:
+def forbid_disk_reads(is_forbidden: bool) -> None:
     """Sets whether this thread must never wait for the disk. If so, an operation that has to read a file fails with a
     RuntimeError, and another thread must repeat it."""
 

@@ -25,8 +25,8 @@ from .status cimport (BUSY, CLOSED, CORRUPTION, INVALID, LOCKED, NO_MEMORY, NO_O
                       raise_status)
 
 cdef extern from *:
-    "static __thread int phantomdb_is_hurried;"
-    int phantomdb_is_hurried
+    "static __thread int phantomdb_forbids_reads;"
+    int phantomdb_forbids_reads
 
 cdef extern from "string.h" nogil:
     char *strdup(const char *text) noexcept
@@ -158,16 +158,16 @@ cdef int64_t file_pread(FileHandle *file, void *buffer, size_t size, uint64_t of
     return <int64_t> done
 
 
-def hurry(bint is_hurried):
+def forbid_disk_reads(bint is_forbidden):
     """Sets whether this thread must never wait for the disk. If so, an operation that has to read a file fails with a
     RuntimeError, and another thread must repeat it."""
-    global phantomdb_is_hurried
-    phantomdb_is_hurried = is_hurried
+    global phantomdb_forbids_reads
+    phantomdb_forbids_reads = is_forbidden
 
 
 cdef int file_pread_exact(FileHandle *file, void *buffer, size_t size, uint64_t offset) noexcept nogil:
     cdef int64_t done
-    if phantomdb_is_hurried:
+    if phantomdb_forbids_reads:
         return BUSY
     done = file_pread(file, buffer, size, offset)
     if done < 0:
@@ -557,7 +557,7 @@ cdef int _raise_locked(object path, bytes holder) except -1:
 
 
 class _PosixLock:
-    """flock on a file that names its holder; it also refuses a second open in the same process. `was_left`: the
+    """flock on a file that names its holder; it also refuses a second open in the same process. `was_abandoned`: the
     previous holder was killed."""
 
     _descriptor = -1
@@ -569,7 +569,7 @@ class _PosixLock:
             contents = os.pread(self._descriptor, 64, 0)
             if contents.strip(b"0123456789\n\0"):           # zeros: the machine lost power
                 raise FileExistsError(_EEXIST, "it contains another program's data")
-            self.was_left = bool(contents)
+            self.was_abandoned = bool(contents)
             os.ftruncate(self._descriptor, 0)
             os.pwrite(self._descriptor, f"{os.getpid()}\n".encode(), 0)
         except BaseException:

@@ -8,7 +8,7 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .held cimport Held, hold, key_after
+from .owned_bytes cimport OwnedBytes, key_after, owned_set
 from .platform cimport mutex_t
 
 cdef enum:
@@ -31,41 +31,41 @@ cdef struct Gaps:
     Gap gaps[MAX_GAPS]
 
 # The dead keys that a reader has passed since its last row.
-cdef struct Dead:
+cdef struct DeadKeys:
     Gaps *gaps                       # the gaps that it may skip; NULL: none
     uint64_t snapshot
     uint32_t count                   # keys without a row
     bint is_new                      # [start, stop) is a gap to learn
-    Held edge                        # where the reader continues
-    Held start
-    Held stop
+    OwnedBytes edge                  # where the reader continues
+    OwnedBytes start
+    OwnedBytes stop
 
 cdef Gaps *gaps_new() noexcept nogil
 cdef void gaps_free(Gaps *gaps) noexcept nogil                          # NULL is fine
 cdef void gaps_clear(Gaps *gaps) noexcept nogil
 # Splits the gap, if any, into which this key is written.
 cdef void gaps_cut(Gaps *gaps, const char *key, size_t key_size) noexcept nogil
-cdef void gaps_add(Gaps *gaps, const Held *start, const Held *stop, uint64_t since) noexcept nogil
+cdef void gaps_add(Gaps *gaps, const OwnedBytes *start, const OwnedBytes *stop, uint64_t since) noexcept nogil
 # Whether a gap that is valid for `snapshot` contains the key. `edge` receives its end, or its start if `reverse`. Never
 # blocks.
 cdef bint gaps_find(Gaps *gaps, const char *key, size_t key_size, uint64_t snapshot, bint reverse,
-                    Held *edge) noexcept nogil
-cdef void dead_free(Dead *dead) noexcept nogil
+                    OwnedBytes *edge) noexcept nogil
+cdef void dead_keys_free(DeadKeys *dead) noexcept nogil
 
 # Notes a key without a row. True: the reader may skip to `edge`.
-cdef inline bint dead_grows(Dead *dead, const char *key, size_t key_size, bint reverse) noexcept nogil:
+cdef inline bint dead_keys_add(DeadKeys *dead, const char *key, size_t key_size, bint reverse) noexcept nogil:
     dead.count += 1
     if dead.count != <uint32_t> DEAD_BEFORE_GAP or dead.is_new:
         return False
-    if hold(&dead.stop if reverse else &dead.start, key, key_size) < 0:
+    if owned_set(&dead.stop if reverse else &dead.start, key, key_size) < 0:
         dead.count = 0
         return False
     return dead.gaps != NULL and gaps_find(dead.gaps, key, key_size, dead.snapshot, reverse, &dead.edge)
 
-# Notes a key with a row, or the reader's bound. dead_grows() then starts a new count.
-cdef inline void dead_ends(Dead *dead, const char *key, size_t key_size, bint reverse) noexcept nogil:
-    cdef Held *bound = &dead.start if reverse else &dead.stop
-    if dead.count >= <uint32_t> DEAD_BEFORE_LEARNING and not dead.is_new and hold(bound, key, key_size) == 0:
+# Notes a key with a row, or the reader's bound. dead_keys_add() then starts a new count.
+cdef inline void dead_keys_end(DeadKeys *dead, const char *key, size_t key_size, bint reverse) noexcept nogil:
+    cdef OwnedBytes *bound = &dead.start if reverse else &dead.stop
+    if dead.count >= <uint32_t> DEAD_BEFORE_LEARNING and not dead.is_new and owned_set(bound, key, key_size) == 0:
         if reverse:                  # the gap starts after the row and ends after the first dead key passed
             key_after(&dead.start)
             dead.start.size += 1

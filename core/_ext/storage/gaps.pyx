@@ -5,7 +5,7 @@ from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcpy
 
 from .cursor cimport bound_word, compare_keys
-from .held cimport Held, hold
+from .owned_bytes cimport OwnedBytes, owned_set
 from .platform cimport load_u32, mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock, store_u32
 
 
@@ -34,7 +34,7 @@ cdef void gaps_clear(Gaps *gaps) noexcept nogil:
     mutex_unlock(&gaps.mutex)
 
 
-cdef void dead_free(Dead *dead) noexcept nogil:
+cdef void dead_keys_free(DeadKeys *dead) noexcept nogil:
     free(dead.edge.data)
     free(dead.start.data)
     free(dead.stop.data)
@@ -47,7 +47,7 @@ cdef inline bint _has(const Gap *gap, const char *key, size_t key_size, uint64_t
 
 
 cdef bint gaps_find(Gaps *gaps, const char *key, size_t key_size, uint64_t snapshot, bint reverse,
-                    Held *edge) noexcept nogil:
+                    OwnedBytes *edge) noexcept nogil:
     cdef uint64_t word
     cdef const Gap *gap
     cdef uint32_t i
@@ -59,9 +59,9 @@ cdef bint gaps_find(Gaps *gaps, const char *key, size_t key_size, uint64_t snaps
         gap = &gaps.gaps[i]
         if gap.since <= snapshot and _has(gap, key, key_size, word):
             if reverse:
-                is_found = hold(edge, gap.keys, gap.start_size) == 0
+                is_found = owned_set(edge, gap.keys, gap.start_size) == 0
             else:
-                is_found = hold(edge, gap.keys + gap.start_size, gap.stop_size) == 0
+                is_found = owned_set(edge, gap.keys + gap.start_size, gap.stop_size) == 0
             break
     mutex_unlock(&gaps.mutex)
     return is_found
@@ -100,7 +100,7 @@ cdef void _put(Gaps *gaps, const char *start, size_t start_size, const char *sto
 cdef void gaps_cut(Gaps *gaps, const char *key, size_t key_size) noexcept nogil:
     cdef uint64_t word
     cdef Gap old
-    cdef Held after
+    cdef OwnedBytes after
     cdef uint32_t i = gaps.count
     if i == 0:
         return
@@ -114,7 +114,7 @@ cdef void gaps_cut(Gaps *gaps, const char *key, size_t key_size) noexcept nogil:
         gaps.gaps[i] = gaps.gaps[gaps.count - 1]
         store_u32(&gaps.count, gaps.count - 1)
         after.data, after.capacity = NULL, 0
-        if hold(&after, key, key_size) == 0:
+        if owned_set(&after, key, key_size) == 0:
             after.data[key_size] = 0                        # the next possible key
             _put(gaps, after.data, key_size + 1, old.keys + old.start_size, old.stop_size, old.since)
         if gaps.count < <uint32_t> MAX_GAPS:
@@ -125,7 +125,7 @@ cdef void gaps_cut(Gaps *gaps, const char *key, size_t key_size) noexcept nogil:
         return                                              # gaps are disjoint
 
 
-cdef void gaps_add(Gaps *gaps, const Held *start, const Held *stop, uint64_t since) noexcept nogil:
+cdef void gaps_add(Gaps *gaps, const OwnedBytes *start, const OwnedBytes *stop, uint64_t since) noexcept nogil:
     cdef const char *low = start.data
     cdef const char *high = stop.data
     cdef size_t low_size = start.size, high_size = stop.size

@@ -12,7 +12,7 @@ from libc.string cimport memcpy, memset
 
 from .batch cimport operation_put, operation_size
 from .block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from .cursor cimport Found
+from .cursor cimport VersionRef
 from .engine cimport DURABILITY_COMMIT, Engine
 from .guard cimport guard_enter, guard_exit
 from .hashing cimport key_hash, slot_of_hash
@@ -146,7 +146,7 @@ cdef object load_value(Engine engine, int kind, const char *value, size_t value_
 cdef object read_slowly(Engine engine, uint32_t partition, Key *key, uint64_t hash_value, uint64_t snapshot):
     """Repeats a read without the GIL, so that it may wait for the disk."""
     cdef View *view
-    cdef Found version
+    cdef VersionRef version
     cdef int status
     cdef uint32_t token
     cdef object value = None
@@ -169,7 +169,7 @@ cdef object read_slowly(Engine engine, uint32_t partition, Key *key, uint64_t ha
 
 cdef object read_key(Engine engine, uint8_t prefix, object key, uint64_t snapshot):
     cdef Key internal_key
-    cdef Found version
+    cdef VersionRef version
     cdef View *view
     cdef uint64_t hash_value
     cdef uint32_t token, partition = 0
@@ -247,7 +247,7 @@ cdef class Reader:
         """The first `count` (key, value) pairs with key >= start as a list: scan() for short ranges, in one call."""
         cdef Scan scan = self.scan(start, None, False, count)
         cdef list rows = []
-        while not scan.state and scan.refill():
+        while not scan.is_at_end and scan.refill():
             while scan.row_next != scan.row_count:
                 rows.append(scan.take_row())
         return rows
@@ -287,7 +287,7 @@ cdef class Reader:
 cdef object read_group(Engine engine, View *view, Lookup *lookups, uint32_t count, uint64_t snapshot, list values):
     """Appends the values of a group of keys; inside the guard. The whole group is prefetched in steps before the first
     key is read, so that the cache misses overlap."""
-    cdef Found version
+    cdef VersionRef version
     cdef uint32_t i
     cdef int step, status
     for step in range(3):

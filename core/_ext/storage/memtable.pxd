@@ -14,7 +14,7 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .cursor cimport Cursor, Found, RangeTombstone
+from .cursor cimport Cursor, RangeTombstone, VersionRef
 
 cdef enum:
     MEMTABLE_MAX_HEIGHT = 12
@@ -61,7 +61,7 @@ cdef int memtable_add_tombstone(Memtable *memtable, const char *start, size_t st
                                 size_t stop_size, uint64_t ts) noexcept nogil
 # 1: newest version with ts <= snapshot in `out` (may be a delete), borrowed while the memtable lives. 0: none.
 cdef int memtable_get(Memtable *memtable, const char *key, size_t key_size, uint64_t hash_value,
-                      uint64_t snapshot, Found *out) noexcept nogil
+                      uint64_t snapshot, VersionRef *out) noexcept nogil
 cdef void memtable_prefetch(Memtable *memtable, uint64_t hash_value) noexcept nogil
 cdef Cursor *memtable_cursor(Memtable *memtable) noexcept nogil        # retains the memtable
 # Recovery loads faster unordered: between the two calls inserts only append and keep the hash chains,

@@ -29,12 +29,12 @@ from posix.mman cimport (MADV_HUGEPAGE, MAP_ANONYMOUS, MAP_FAILED, MAP_NORESERVE
                          madvise, mmap, munmap)
 
 from .census cimport MEMTABLE, MEMTABLE_CURSOR, count_birth, count_death
-from .cursor cimport KEY_SLACK_BYTES, Cursor, Found, RangeTombstone
+from .cursor cimport KEY_SLACK_BYTES, Cursor, RangeTombstone, VersionRef
 from .hashing cimport key_hash
-from .memtable_node cimport (HEIGHT_BITS, LINKS_BYTES, MOST_KEY_BYTES, Node, Version, node_at, node_bytes, node_has_key,
-                             node_height, node_key, node_key_size, node_precedes, version_at, version_bytes,
-                             version_above, version_depth, version_jump_from_above, version_links, version_older,
-                             version_oldest, version_seen)
+from .memtable_node cimport (HEIGHT_BITS, LINKS_BYTES, MAX_NODE_KEY_BYTES, Node, Version, node_at, node_bytes,
+                             node_has_key, node_height, node_key, node_key_size, node_precedes, version_above,
+                             version_at, version_bytes, version_depth, version_jump_from_above, version_kind,
+                             version_links, version_older, version_oldest, version_visible)
 from .memtable_sort cimport sort_nodes
 from .platform cimport (HUGE_PAGE_BYTES, add_u32, load_ptr, load_u32, load_u64, prefetch, relaxed_u32, relaxed_u64,
                         set_relaxed_u32, store_ptr, store_u32, store_u64, sub_u32)
@@ -239,12 +239,12 @@ cdef inline void _link(Memtable *memtable, Node *node, uint32_t link) noexcept n
     memtable.last = link
 
 
-cdef inline void _write_version(Memtable *memtable, uint32_t link, uint64_t ts, uint32_t place, const char *value,
-                                size_t value_size) noexcept nogil:
+cdef inline void _write_version(Memtable *memtable, uint32_t link, uint64_t ts, uint32_t depth_and_kind,
+                                const char *value, size_t value_size) noexcept nogil:
     cdef Version *version = version_at(memtable.arena, link)
     version.ts = ts
     version.value_size = <uint32_t> value_size
-    version.place = place
+    version.depth_and_kind = depth_and_kind
     if value_size:
         memcpy(version + 1, value, value_size)
     store_u64(&memtable.entry_count, memtable.entry_count + 1)
@@ -287,7 +287,7 @@ cdef int memtable_insert(Memtable *memtable, const char *key, size_t key_size, u
     cdef uint32_t link = <uint32_t> (memtable.used >> 3), height
     cdef size_t size
     cdef Node *node
-    if key_size > MOST_KEY_BYTES or value_size > UINT32_MAX:
+    if key_size > MAX_NODE_KEY_BYTES or value_size > UINT32_MAX:
         return fail(TOO_LARGE, "a key of 256 MiB or a value of 4 GiB", NULL, <uint64_t> NO_OFFSET)
     node = _find(memtable, chain, key, key_size, hash_value)
     if node != NULL:
@@ -365,17 +365,17 @@ cdef void memtable_prefetch(Memtable *memtable, uint64_t hash_value) noexcept no
 
 
 cdef int memtable_get(Memtable *memtable, const char *key, size_t key_size, uint64_t hash_value,
-                      uint64_t snapshot, Found *out) noexcept nogil:
+                      uint64_t snapshot, VersionRef *out) noexcept nogil:
     cdef const Node *node = _find(memtable, load_u64(_slot(memtable, hash_value)), key, key_size, hash_value)
     cdef const Version *version
     cdef uint32_t link
     if node == NULL:
         return 0
-    link = version_seen(memtable.arena, load_u32(&node.newest), snapshot)
+    link = version_visible(memtable.arena, load_u32(&node.newest), snapshot)
     if link == 0:
         return 0
     version = version_at(memtable.arena, link)
-    out.kind = <int> (version.place & 3)
+    out.kind = version_kind(version)
     out.ts = version.ts
     out.value = <const char *> (version + 1)
     out.value_size = version.value_size
@@ -450,7 +450,7 @@ cdef inline int _stand(NodeCursor *cursor, uint32_t here, uint32_t link) noexcep
     cursor.base.value = <const char *> (version + 1)
     cursor.base.value_size = version.value_size
     cursor.base.ts = version.ts
-    cursor.base.kind = <int> (version.place & 3)
+    cursor.base.kind = version_kind(version)
     return 1
 
 
@@ -610,7 +610,7 @@ cdef class MemtableHandle:
 
     def get(self, bytes key not None, uint64_t snapshot):
         """(kind, ts, value) of the newest version not after `snapshot`, or None."""
-        cdef Found found
+        cdef VersionRef found
         if not memtable_get(self.memtable, key, len(key), key_hash(<const char *> key, len(key)), snapshot, &found):
             return None
         return found.kind, found.ts, found.value[:found.value_size]

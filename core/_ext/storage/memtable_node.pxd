@@ -1,7 +1,7 @@
 # A memtable's nodes, one for each key, and the versions that hang from them (memtable.pyx, memtable_sort.pyx).
 #
 #   node        newest | hash_next | shape | next[height] | key | pad to 8
-#   version     ts | value_size | place | value | pad to 8
+#   version     ts | value_size | depth_and_kind | value | pad to 8
 #   a newer one, with its links before it:    older | jump | ts | ...
 #
 # Links are offsets in the arena divided by 8, 0 = none. Of what is reachable only a node's links change.
@@ -17,7 +17,7 @@ from .cursor cimport compare_keys
 cdef enum:
     NODE_BYTES = 12                  # before the links
     HEIGHT_BITS = 4
-    MOST_KEY_BYTES = (1 << 28) - 1
+    MAX_NODE_KEY_BYTES = (1 << 28) - 1
     VERSION_BYTES = 16               # before the value
     LINKS_BYTES = 8
 
@@ -30,7 +30,7 @@ cdef struct Node:
 cdef struct Version:
     uint64_t ts
     uint32_t value_size
-    uint32_t place                   # depth << 2 | kind; depth: how many are older
+    uint32_t depth_and_kind          # depth << 2 | kind; depth: how many are older
 
 cdef struct VersionLinks:            # of one whose depth is not 0
     uint32_t older
@@ -64,7 +64,10 @@ cdef inline size_t version_bytes(size_t value_size) noexcept nogil:
     return (VERSION_BYTES + value_size + 7) & ~(<size_t> 7)
 
 cdef inline uint32_t version_depth(const Version *version) noexcept nogil:
-    return version.place >> 2
+    return version.depth_and_kind >> 2
+
+cdef inline int version_kind(const Version *version) noexcept nogil:
+    return <int> (version.depth_and_kind & 3)
 
 cdef inline VersionLinks *version_links(const Version *version) noexcept nogil:
     return <VersionLinks *> version - 1
@@ -93,7 +96,7 @@ cdef inline uint32_t version_oldest(const char *arena, uint32_t link) noexcept n
     return link
 
 # From `link` down, the newest that `snapshot` sees; 0: none.
-cdef inline uint32_t version_seen(const char *arena, uint32_t link, uint64_t snapshot) noexcept nogil:
+cdef inline uint32_t version_visible(const char *arena, uint32_t link, uint64_t snapshot) noexcept nogil:
     cdef uint32_t jump
     while link and version_at(arena, link).ts > snapshot:
         jump = version_jump(arena, link)

@@ -8,7 +8,7 @@ from libc.stdint cimport UINT64_MAX, int64_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcmp, memset
 
-from .cursor cimport Cursor, Found, bswap64, compare_keys, compare_positions
+from .cursor cimport Cursor, VersionRef, bswap64, compare_keys, compare_positions
 from .hashing cimport key_hash
 from .memtable cimport Memtable, MemtableHandle, memtable_cursor, memtable_get, memtable_insert
 from .platform cimport put_u64
@@ -51,7 +51,7 @@ cdef int64_t _probe(Memtable *memtable, uint64_t first, uint64_t count, bint shu
     cdef char value[16]
     cdef uint64_t number
     cdef int64_t hits = 0
-    cdef Found entry
+    cdef VersionRef entry
     for number in range(first, first + count):
         _numbered(number, shuffled, 0, key, value)
         if memtable_get(memtable, key, 16, key_hash(key, 16), snapshot, &entry):

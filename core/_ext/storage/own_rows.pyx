@@ -17,7 +17,7 @@ from libc.string cimport memcpy
 
 from .census cimport OWN_ROWS, count_birth, count_death
 from .cursor cimport Cursor, compare_keys
-from .held cimport Held, hold, holds
+from .owned_bytes cimport OwnedBytes, owned_equals, owned_set
 from .status cimport NO_MEMORY, NO_OFFSET, fail
 from .write_set cimport Undone, WriteSet, undone_interval, write_set_count, write_set_cursor, write_set_may_have
 
@@ -27,7 +27,7 @@ cdef struct OwnRows:
     uint64_t last_sequence           # the newest write that the cursor sees
     Undone *undone
     size_t undone_count
-    Held from_key                    # the key that a backward move starts from
+    OwnedBytes from_key              # the key that a backward move starts from
 
 
 cdef inline int _expose_row(OwnRows *self) noexcept nogil:
@@ -52,10 +52,10 @@ cdef int _settle(OwnRows *self, int moved) noexcept nogil:
 cdef int _settle_before(OwnRows *self, int moved) noexcept nogil:
     """Moves backwards to a key with a visible write, and to the newest such write."""
     while moved == 1:
-        if hold(&self.from_key, self.source.key, self.source.key_size) < 0:
+        if owned_set(&self.from_key, self.source.key, self.source.key_size) < 0:
             return NO_MEMORY
         moved = self.source.seek(self.source, self.from_key.data, self.from_key.size)
-        while moved == 1 and holds(&self.from_key, self.source.key, self.source.key_size):
+        while moved == 1 and owned_equals(&self.from_key, self.source.key, self.source.key_size):
             if _is_visible(self):
                 return _expose_row(self)
             moved = self.source.next(self.source)
@@ -91,7 +91,7 @@ cdef int _next(Cursor *cursor) noexcept nogil:
 
 cdef int _previous(Cursor *cursor) noexcept nogil:
     cdef OwnRows *self = <OwnRows *> cursor
-    if hold(&self.from_key, self.source.key, self.source.key_size) < 0:
+    if owned_set(&self.from_key, self.source.key, self.source.key_size) < 0:
         return NO_MEMORY
     return _settle_before(self, self.source.seek_before(self.source, self.from_key.data, self.from_key.size))
 

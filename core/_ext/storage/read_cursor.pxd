@@ -4,7 +4,7 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
 from .cursor cimport Cursor, RangeTombstone
-from .gaps cimport Dead
+from .gaps cimport DeadKeys
 from .watermarks cimport Watermarks
 
 cdef struct ReadCursor:
@@ -15,7 +15,7 @@ cdef struct ReadCursor:
     uint32_t value_size
     uint64_t ts
     int kind                         # KIND_PUT or KIND_POINTER
-    Dead dead                        # the keys without a row that it passes; the caller sets the gaps it may jump
+    DeadKeys dead                    # the keys without a row that it passes; the caller sets the gaps it may jump
     uint64_t watermark_ts            # set by the caller: older versions are not rows (watermarks.pxd)
 
 # Takes over `source`; borrows the tombstones (they must outlive it). Bounds are copied: start

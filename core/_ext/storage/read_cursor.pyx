@@ -17,9 +17,9 @@ from libc.string cimport memset
 from .block cimport KIND_DELETE
 from .census cimport READ_CURSOR, count_birth, count_death
 from .cursor cimport Cursor, RangeTombstone, bound_word, compare_keys, key_word
-from .gaps cimport dead_ends, dead_free, dead_grows
-from .held cimport Held, copy_bytes, hold, holds, key_after
+from .gaps cimport dead_keys_add, dead_keys_end, dead_keys_free
 from .merge cimport is_merge_cursor, merge_set_bounds
+from .owned_bytes cimport OwnedBytes, copy_bytes, key_after, owned_equals, owned_set
 from .status cimport NO_MEMORY
 from .watermarks cimport Watermarks, watermarks_add
 
@@ -61,12 +61,12 @@ cdef struct Reader:                  # what a ReadCursor * points to
     int where
     uint64_t row_count
     uint64_t oldest_ts               # of its rows so far
-    Held key                         # of the key being looked at, with room for one byte more
-    Held value                       # reverse only: its best version so far
+    OwnedBytes key                   # of the key being looked at, with room for one byte more
+    OwnedBytes value                 # reverse only: its best version so far
 
 
 cdef inline bint _same_key(const Reader *reader) noexcept nogil:
-    return holds(&reader.key, reader.source.key, reader.source.key_size)
+    return owned_equals(&reader.key, reader.source.key, reader.source.key_size)
 
 
 cdef int _pass_key(Reader *reader) noexcept nogil:
@@ -122,7 +122,7 @@ cdef inline int _skip_newer(Reader *reader) noexcept nogil:
     """
     cdef Cursor *source = reader.source
     cdef int moved, step
-    if hold(&reader.key, source.key, source.key_size) < 0:
+    if owned_set(&reader.key, source.key, source.key_size) < 0:
         return NO_MEMORY
     for step in range(STEPS_BEFORE_SEEK):
         moved = source.next(source)
@@ -157,21 +157,21 @@ cdef int _next_forward(Reader *reader) noexcept nogil:
             reader.row.ts = source.ts
             reader.row.kind = source.kind
             if reader.row.dead.count:
-                dead_ends(&reader.row.dead, source.key, source.key_size, False)
+                dead_keys_end(&reader.row.dead, source.key, source.key_size, False)
             return 1
-        elif dead_grows(&reader.row.dead, source.key, source.key_size, False):
+        elif dead_keys_add(&reader.row.dead, source.key, source.key_size, False):
             reader.where = source.seek(source, reader.row.dead.edge.data, reader.row.dead.edge.size)
         else:
             reader.where = source.next_key(source)
     if reader.where == 0 and reader.stop != NULL:
-        dead_ends(&reader.row.dead, reader.stop, reader.stop_size, False)
+        dead_keys_end(&reader.row.dead, reader.stop, reader.stop_size, False)
     return reader.where
 
 
 cdef inline int _hold_version(Reader *reader) noexcept nogil:
     reader.row.ts = reader.source.ts
     reader.row.kind = reader.source.kind
-    return hold(&reader.value, reader.source.value, reader.source.value_size)
+    return owned_set(&reader.value, reader.source.value, reader.source.value_size)
 
 
 cdef int _key_backward(Reader *reader) noexcept nogil:
@@ -181,7 +181,7 @@ cdef int _key_backward(Reader *reader) noexcept nogil:
     """
     cdef Cursor *source = reader.source
     cdef int step, found = 0
-    if hold(&reader.key, source.key, source.key_size) < 0:
+    if owned_set(&reader.key, source.key, source.key_size) < 0:
         return NO_MEMORY
     for step in range(STEPS_BEFORE_SEEK):
         if source.ts > reader.snapshot:          # and so are all that follow
@@ -223,12 +223,12 @@ cdef int _next_backward(Reader *reader) noexcept nogil:
             reader.row.value = reader.value.data
             reader.row.value_size = <uint32_t> reader.value.size
             if reader.row.dead.count:
-                dead_ends(&reader.row.dead, reader.key.data, reader.key.size, True)
+                dead_keys_end(&reader.row.dead, reader.key.data, reader.key.size, True)
             return 1
-        elif dead_grows(&reader.row.dead, reader.key.data, reader.key.size, True):
+        elif dead_keys_add(&reader.row.dead, reader.key.data, reader.key.size, True):
             reader.where = source.seek_before(source, reader.row.dead.edge.data, reader.row.dead.edge.size)
     if reader.where == 0 and reader.start != NULL:
-        dead_ends(&reader.row.dead, reader.start, reader.start_size, True)
+        dead_keys_end(&reader.row.dead, reader.start, reader.start_size, True)
     return reader.where
 
 
@@ -306,6 +306,6 @@ cdef void read_cursor_free(ReadCursor *cursor) noexcept nogil:
     free(reader.stop)
     free(reader.key.data)
     free(reader.value.data)
-    dead_free(&reader.row.dead)
+    dead_keys_free(&reader.row.dead)
     free(reader)
     count_death(READ_CURSOR)

@@ -26,7 +26,7 @@ from libc.string cimport memcmp, memcpy, memset
 from .census cimport READ_SET, count_birth, count_death
 from .cursor cimport compare_keys
 from .hashing cimport key_hash, slot_of_hash
-from .held cimport Held, hold, key_after
+from .owned_bytes cimport OwnedBytes, key_after, owned_set
 from .status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
 
 cdef enum:
@@ -195,7 +195,7 @@ cdef int _join_keys(ReadSet *read_set) noexcept nogil:
     cdef ReadSet old = read_set[0]
     cdef const ReadRange *bounds
     cdef const ReadKey *last
-    cdef Held stop
+    cdef OwnedBytes stop
     cdef size_t count = _areas_of(read_set, areas), i
     cdef int status = OK
     stop.data, stop.capacity = NULL, 0
@@ -210,7 +210,7 @@ cdef int _join_keys(ReadSet *read_set) noexcept nogil:
     for i in range(count):
         last = areas[i].last
         if status == OK:
-            status = hold(&stop, old.arena + last.offset, last.size)
+            status = owned_set(&stop, old.arena + last.offset, last.size)
         if status == OK:
             status = _append_range(read_set, old.arena + areas[i].first.offset, areas[i].first.size, key_after(&stop),
                                    stop.size + 1)

@@ -35,16 +35,16 @@ class Replica:
         """Appends a mark and starts accepting commits. Returns the indexes of the previous entry and of the mark."""
     def follow(self) -> None:
         """Refuses commits from now on; those already waiting keep waiting for their outcome."""
-    def hold(self, is_paused: bool) -> None:
+    def set_paused(self, is_paused: bool) -> None:
         """Pauses or resumes commits while this node leads."""
-    def tell(self, fd: int) -> None:
-        """Sets the eventfd that is signalled when there are new commits to send, once per call of rest(); -1: none."""
-    def rest(self) -> None:
+    def set_wake_fd(self, fd: int) -> None:
+        """Sets the eventfd that signals new commits to send, once per call of rearm_wake_fd(); -1: none."""
+    def rearm_wake_fd(self) -> None:
         """Re-arms the eventfd; call it before looking for new commits."""
     def begin(self, prefix: int, pairs: Iterable[tuple[bytes, bytes | None]]) -> int:
         """Starts a commit of the pairs (value None: delete) in a keyspace, and returns its index without waiting; 0 if
         there is no room now. The commit has succeeded once `committed` reaches the index without an earlier cut."""
-    def tell_outcomes(self, fd: int, answer: Callable[[], object] | None = None) -> None:
+    def set_outcome_fd(self, fd: int, answer: Callable[[], object] | None = None) -> None:
         """Sets the eventfd that is signalled when settled() has outcomes; -1: none. If there are only a few outcomes,
         `answer` is called instead, from any thread."""
     def expect(self, begun: Iterable[tuple[tuple[int, int], Any]]) -> None:

@@ -202,7 +202,7 @@ cdef class Replica:
             condition_broadcast(&engine.room_condition)
             mutex_unlock(&engine.commit_mutex)
 
-    def hold(self, bint is_paused):
+    def set_paused(self, bint is_paused):
         """Pauses or resumes commits while this node leads."""
         cdef Engine engine = self.engine
         if engine.quorum.leads and engine.frozen != is_paused:  # no other thread changes these two
@@ -212,11 +212,11 @@ cdef class Replica:
                 condition_broadcast(&engine.room_condition)
                 mutex_unlock(&engine.commit_mutex)
 
-    def tell(self, int fd):
-        """Sets the eventfd that is signalled when there are new commits to send, once per call of rest(); -1: none."""
+    def set_wake_fd(self, int fd):
+        """Sets the eventfd that signals new commits to send, once per call of rearm_wake_fd(); -1: none."""
         self.engine.quorum.wake_fd = fd
 
-    def rest(self):
+    def rearm_wake_fd(self):
         """Re-arms the eventfd; call it before looking for new commits."""
         store_u32(&self.engine.quorum.is_awake, 0)
 
@@ -252,7 +252,7 @@ cdef class Replica:
 
     # ---------------------------------------------------------------- commits without a thread each
 
-    def tell_outcomes(self, int fd, answer=None):
+    def set_outcome_fd(self, int fd, answer=None):
         """Sets the eventfd that is signalled when settled() has outcomes; -1: none. If there are only a few outcomes,
         `answer` is called instead, from any thread."""
         self.answer_fd, self.answer_few = fd, answer

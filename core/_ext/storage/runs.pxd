@@ -10,9 +10,9 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .cursor cimport Cursor, Found
+from .cursor cimport Cursor, VersionRef
 from .files cimport FileSystemHandle
-from .held cimport Held
+from .owned_bytes cimport OwnedBytes
 from .table cimport Table, TableCache
 
 cdef struct RunFolder:               # where an engine's transactions keep their runs; constant
@@ -30,14 +30,14 @@ cdef struct Runs:
     Run *runs                        # oldest first
     size_t count
     size_t capacity
-    Held value                       # the value that runs_get found
+    OwnedBytes value                 # the value that runs_get found
 
 cdef void runs_free(Runs *runs) noexcept nogil                          # frees its contents, not the struct
 # Writes all entries of `source`, which the caller keeps. After a failure nothing is added.
 cdef int runs_add(Runs *runs, const RunFolder *folder, Cursor *source, uint32_t rank) noexcept nogil
 # 1: the newest version up to `newest` of this key is in `out`, borrowed until the next call.
 cdef int runs_get(Runs *runs, const char *key, size_t key_size, uint64_t hash_value, uint64_t newest,
-                  Found *out) noexcept nogil
+                  VersionRef *out) noexcept nogil
 # A cursor over all runs and `memory`, which it takes over even if it fails. It outlives the runs.
 cdef int runs_cursor(const Runs *runs, Cursor *memory, Cursor **out) noexcept nogil
 # Drops the runs whose sequence numbers are all after `mark`.

@@ -10,12 +10,12 @@ from libc.stdio cimport snprintf
 from libc.stdlib cimport free, malloc, realloc
 from libc.string cimport strlen
 
-from .cursor cimport Cursor, Found, compare_keys
+from .cursor cimport Cursor, VersionRef, compare_keys
 from .files cimport fs_unlink
 from .guard cimport guard_enter, guard_exit
 from .hashing cimport key_hash
-from .held cimport hold
 from .merge cimport merge_cursor
+from .owned_bytes cimport owned_set
 from .platform cimport add_u64, monotonic_ns
 from .status cimport NO_MEMORY, NO_OFFSET, OK, fail
 from .table cimport Table, table_get, table_new, table_release
@@ -123,9 +123,9 @@ cdef int runs_add(Runs *runs, const RunFolder *folder, Cursor *source, uint32_t 
 
 
 cdef int runs_get(Runs *runs, const char *key, size_t key_size, uint64_t hash_value, uint64_t newest,
-                  Found *out) noexcept nogil:
+                  VersionRef *out) noexcept nogil:
     cdef Table *table
-    cdef Found version
+    cdef VersionRef version
     cdef uint64_t best = 0
     cdef size_t i = runs.count
     cdef uint32_t token
@@ -141,7 +141,7 @@ cdef int runs_get(Runs *runs, const char *key, size_t key_size, uint64_t hash_va
         status = table_get(table, key, key_size, hash_value, newest, True, &version)
         if status == 1 and version.ts > best:
             best, out[0] = version.ts, version
-            status = hold(&runs.value, version.value, version.value_size)
+            status = owned_set(&runs.value, version.value, version.value_size)
             out.value = runs.value.data
         guard_exit(table.owner.guard, token)
         if status < 0:

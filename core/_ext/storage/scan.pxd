@@ -29,18 +29,18 @@ cdef class Scan:
     cdef uint32_t row_goal           # rows of the next refill: grows from small to large
     cdef uint64_t remaining          # of the limit
     cdef bint is_filling             # a thread is inside refill(), perhaps without the GIL
-    cdef int state                   # 0 running, 1 at the end
+    cdef bint is_at_end              # no refill will bring more rows
     cdef WriteSet *own               # of the owner: what it has in the range; NULL: nothing
     cdef uint64_t own_sequence       # its last write when the scan began
     cdef object owner                # snapshot or transaction that must stay open; None for a keyspace
     cdef int refill(self) except -1
     # Goes over so many rows at most, without a look at them: how many there were. The last is the cursor's then.
-    cdef int64_t pass_rows(self, uint64_t count) except -1
+    cdef int64_t skip_rows(self, uint64_t count) except -1
     cdef object take_row(self)
     cdef int fill(self) noexcept nogil
     cdef int append_row(self) noexcept nogil
     cdef void learn_gap(self) noexcept nogil
-    cdef void read_over(self, WriteSet *own) noexcept nogil              # as `own`; before the first row
+    cdef void set_own_writes(self, WriteSet *own) noexcept nogil         # as `own`; before the first row
     cdef void release(self) noexcept
     cdef int gather(self) noexcept nogil
 

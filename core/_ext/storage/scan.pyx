@@ -17,7 +17,7 @@ from libc.string cimport memcpy
 from .block cimport KIND_POINTER
 from .cursor cimport Cursor, RangeTombstone
 from .engine cimport Engine
-from .gaps cimport Dead, gaps_add, gaps_new
+from .gaps cimport DeadKeys, gaps_add, gaps_new
 from .guard cimport guard_enter, guard_exit
 from .keys cimport Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, key_free
 from .merge cimport merge_cursor
@@ -61,7 +61,7 @@ cdef class Scan:
         """Gives back what the scan holds; it is at its end then."""
         if self.is_filling:
             raise ValueError("the scan is being read by another thread")
-        self.state = 1
+        self.is_at_end = True
         self.row_next = self.row_count
         self.release()
 
@@ -72,7 +72,7 @@ cdef class Scan:
         if self.is_filling:                                 # rows and buffer move under its hands
             raise ValueError("the scan is being read by another thread")
         if self.row_next == self.row_count:
-            if self.state or self.refill() == 0:
+            if self.is_at_end or self.refill() == 0:
                 raise StopIteration
         return self.take_row()
 
@@ -132,11 +132,11 @@ cdef class Scan:
             return status
         while self.row_count < self.row_goal and self.buffer_size < SCAN_BUFFER_BYTES:
             if self.remaining == 0:
-                self.state = 1
+                self.is_at_end = True
                 return 0
             moved = read_cursor_next(self.cursor)
             if moved <= 0:
-                self.state = 1
+                self.is_at_end = True
                 if moved == 0 and self.own == NULL:          # uncommitted writes may hide old rows
                     read_cursor_add_watermark(self.cursor, &self.engine.watermarks)
                 return moved
@@ -146,13 +146,13 @@ cdef class Scan:
             self.remaining -= 1
         return 0
 
-    cdef void read_over(self, WriteSet *own) noexcept nogil:
+    cdef void set_own_writes(self, WriteSet *own) noexcept nogil:
         self.own, self.own_sequence = own, own.last_sequence
         self.cursor.dead.gaps = own.gaps
 
     cdef void learn_gap(self) noexcept nogil:
         """The reader went over many keys without a row: the next one need not."""
-        cdef Dead *dead = &self.cursor.dead
+        cdef DeadKeys *dead = &self.cursor.dead
         dead.is_new = False
         if self.own == NULL:
             self.engine.learn_gap(dead)
@@ -183,7 +183,7 @@ cdef class Scan:
             self.row_goal *= 2
         if status < 0:
             self.row_count = 0
-            self.state = 1
+            self.is_at_end = True
             return status
         return self.row_count
 
@@ -204,7 +204,7 @@ cdef class Scan:
             self.release()
         return status
 
-    cdef int64_t pass_rows(self, uint64_t count) except -1:
+    cdef int64_t skip_rows(self, uint64_t count) except -1:
         cdef uint64_t passed = 0
         cdef uint32_t token
         cdef int moved = 1
@@ -216,8 +216,8 @@ cdef class Scan:
         self.is_filling = True
         with nogil:
             token = guard_enter(self.engine.guard)
-            moved = self.engine.check_usable() if self.state == 0 else 0
-            if moved == 0 and self.state == 0:
+            moved = 0 if self.is_at_end else self.engine.check_usable()
+            if moved == 0 and not self.is_at_end:
                 moved = 1
             while moved == 1 and passed < count:
                 moved = read_cursor_next(self.cursor)
@@ -226,7 +226,7 @@ cdef class Scan:
         self.is_filling = False
         self.remaining -= passed
         if moved <= 0:
-            self.state = 1
+            self.is_at_end = True
         return raise_status(moved) if moved < 0 else <int64_t> passed
 
 

@@ -14,8 +14,8 @@ from .block cimport KIND_DELETE, KIND_RANGE_DELETE
 from .cursor cimport Cursor
 from .engine cimport Engine, Validation
 from .hashing cimport key_hash, slot_of_hash
-from .held cimport Held, hold, key_after
 from .keys cimport PREFIX_BYTES
+from .owned_bytes cimport OwnedBytes, key_after, owned_set
 from .runs cimport Run
 from .status cimport NO_MEMORY, NO_OFFSET, fail
 from .table_cursor cimport tables_cursor
@@ -84,11 +84,11 @@ cdef int check_spilled(Engine engine, WriteSet *writes, uint64_t mark, Validatio
     return status
 
 
-cdef int _add_range(Buffer *out, const Held *first, const Cursor *last) noexcept nogil:
-    cdef Held stop
+cdef int _add_range(Buffer *out, const OwnedBytes *first, const Cursor *last) noexcept nogil:
+    cdef OwnedBytes stop
     cdef int status
     stop.data, stop.capacity = NULL, 0
-    status = hold(&stop, last.key, last.key_size)
+    status = owned_set(&stop, last.key, last.key_size)
     if status == 0:
         status = _add(out, KIND_RANGE_DELETE, first.data, first.size, key_after(&stop), stop.size + 1)
     free(stop.data)
@@ -98,7 +98,7 @@ cdef int _add_range(Buffer *out, const Held *first, const Cursor *last) noexcept
 # The first and the last key of each table or index in a run, as range deletes.
 cdef int _add_ranges(Run *run, Buffer *out) noexcept nogil:
     cdef Cursor *source = tables_cursor(&run.table, 1, 0, 0)
-    cdef Held first, next_area
+    cdef OwnedBytes first, next_area
     cdef size_t size
     cdef int moved, status = 0
     if source == NULL:
@@ -106,10 +106,10 @@ cdef int _add_ranges(Run *run, Buffer *out) noexcept nogil:
     first.data, first.capacity, next_area.data, next_area.capacity = NULL, 0, NULL, 0
     moved = source.seek_first(source)
     while moved == 1 and status == 0:
-        status = hold(&first, source.key, source.key_size)
+        status = owned_set(&first, source.key, source.key_size)
         size = min(first.size, <size_t> WRITE_SET_AREA_BYTES)
         if status == 0:
-            status = hold(&next_area, first.data, size)
+            status = owned_set(&next_area, first.data, size)
         while status == 0 and size and next_area.data[size - 1] == <char> 0xFF:
             size -= 1                                       # carry: the next prefix is shorter
         if status == 0 and size:
@@ -136,9 +136,9 @@ cdef int settle_spilled(Engine engine, WriteSet *writes, uint64_t mark, Validati
         if status == 0 and writes.runs.runs[i].last > mark:
             status = _add_ranges(&writes.runs.runs[i], &ranges)
     if status == 0:
-        status = engine.hold(validation.own, validation.reads, ranges.data, ranges.size)
+        status = engine.add_claims(validation.own, validation.reads, ranges.data, ranges.size)
     buffer_free(&ranges)
     write_set_payload(writes, &data, &size)
     if status == 0:
-        status = engine.hold(validation.own, validation.reads, data, size)
+        status = engine.add_claims(validation.own, validation.reads, data, size)
     return check_spilled(engine, writes, mark, validation) if status == 0 else status

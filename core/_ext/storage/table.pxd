@@ -16,7 +16,7 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
 from .cache cimport Cache
-from .cursor cimport Found, RangeTombstone
+from .cursor cimport RangeTombstone, VersionRef
 from .files cimport FileHandle, FileSystemHandle
 from .frames cimport Frame
 from .guard cimport Guard
@@ -85,7 +85,7 @@ cdef void table_release(Table *table) noexcept nogil
 # with ts <= snapshot is in `out` (it may be a delete). 0: none here. BUSY: a disk read is needed and
 # `may_block` is false. Range tombstones are not looked at.
 cdef int table_get(Table *table, const char *key, size_t key_size, uint64_t hash_value, uint64_t snapshot,
-                   bint may_block, Found *out) noexcept nogil
+                   bint may_block, VersionRef *out) noexcept nogil
 # Prefetches the bucket of `hash_value`, if the reader is open.
 cdef void table_prefetch(Table *table, uint64_t hash_value) noexcept nogil
 # The next two prefetch steps, for reads of many keys: first the pointer to the frame of the key's block, then

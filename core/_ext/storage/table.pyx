@@ -29,7 +29,7 @@ from .block cimport (BlockEntry, BlockHeader, block_descriptors, block_entry, bl
                       block_ts, equal_bytes)
 from .cache cimport Cache, cache_free, cache_insert, cache_new
 from .census cimport TABLE, count_birth, count_death
-from .cursor cimport Found
+from .cursor cimport VersionRef
 from .files cimport FileSystem, FileSystemHandle, fs_unlink
 from .frames cimport Frame, frame_release, frame_touch
 from .guard cimport Guard, guard_defer, guard_enter, guard_exit, guard_free, guard_new, guard_synchronize
@@ -262,7 +262,7 @@ cdef inline bint _is_key(const char *block, uint32_t index, const char *key, siz
             and equal_bytes(block_prefix(block), key, prefix_size))
 
 
-cdef inline int _answer(const Table *table, const char *block, uint32_t index, Found *out) noexcept nogil:
+cdef inline int _answer(const Table *table, const char *block, uint32_t index, VersionRef *out) noexcept nogil:
     cdef BlockEntry entry
     block_entry(block, index, &entry)
     out.kind = entry.kind
@@ -275,7 +275,7 @@ cdef inline int _answer(const Table *table, const char *block, uint32_t index, F
 # The newest version at `index` is too new. Versions of a key follow each other, newest first, and may
 # go on in the next blocks; inside one a binary search finds the first that is old enough.
 cdef int _get_older(Table *table, TableReader *reader, Frame *frame, uint32_t number, uint32_t index, const char *key,
-                    size_t key_size, uint64_t snapshot, bint may_block, Found *out) noexcept nogil:
+                    size_t key_size, uint64_t snapshot, bint may_block, VersionRef *out) noexcept nogil:
     cdef uint32_t low = index, high, middle
     cdef int status
     while True:
@@ -302,7 +302,7 @@ cdef int _get_older(Table *table, TableReader *reader, Frame *frame, uint32_t nu
 
 
 cdef int table_get(Table *table, const char *key, size_t key_size, uint64_t hash_value, uint64_t snapshot,
-                   bint may_block, Found *out) noexcept nogil:
+                   bint may_block, VersionRef *out) noexcept nogil:
     cdef TableReader *reader = <TableReader *> load_ptr(<void **> &table.reader)
     cdef Frame *frame
     cdef const uint32_t *slots
@@ -510,7 +510,7 @@ cdef class TableHandle:
 
         With `cached_only`, raises BlockingIOError if the answer needs a disk read.
         """
-        cdef Found version
+        cdef VersionRef version
         cdef const char *key_at = PyBytes_AsString(key)
         cdef size_t key_size = len(key)
         cdef Guard *guard = self.table.owner.guard

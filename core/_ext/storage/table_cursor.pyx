@@ -29,7 +29,7 @@ from .cursor cimport Cursor, compare_keys
 from .files cimport file_pread_exact
 from .frames cimport Frame, frame_release, frame_retain, frame_touch
 from .guard cimport guard_enter, guard_exit
-from .held cimport Held, hold, holds, key_after
+from .owned_bytes cimport OwnedBytes, key_after, owned_equals, owned_set
 from .platform cimport get_u32, get_u64, load_ptr, prefetch
 from .status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, OK, fail, raise_status
 from .table cimport (Table, TableHandle, TableReader, count_block_read, table_open_reader, table_release, table_retain)
@@ -64,7 +64,7 @@ cdef struct TablesCursor:
     const char *ts_deltas
     const char *payload
     Buffer key
-    Held left                        # the key that _next_key leaves behind, if it ends its block
+    OwnedBytes left                  # the key that _next_key leaves behind, if it ends its block
     uint32_t fill_left
     size_t readahead_bytes
     uint32_t last_block              # entered last in this table; NOWHERE when none
@@ -418,12 +418,12 @@ cdef int _next_key(Cursor *self) noexcept nogil:
         if not _is_same_suffix(cursor, entry, suffix, size):
             return _show(cursor, entry)
         entry += 1
-    if hold(&cursor.left, self.key, self.key_size) < 0:
+    if owned_set(&cursor.left, self.key, self.key_size) < 0:
         return _settle(cursor, NO_MEMORY)
     cursor.entry = entry - 1
     for step in range(STEPS_BEFORE_SEEK if entry == cursor.entry_count else 0):
         moved = _next(self)
-        if moved != 1 or not holds(&cursor.left, self.key, self.key_size):
+        if moved != 1 or not owned_equals(&cursor.left, self.key, self.key_size):
             return moved
     return _seek(self, key_after(&cursor.left), cursor.left.size + 1)
 

@@ -12,7 +12,7 @@ from .engine cimport Engine
 from .hashing cimport key_hash
 from .log cimport log_current_segment
 from .memtable cimport (Memtable, memtable_add_tombstone, memtable_insert, memtable_new, memtable_release)
-from .memtable_node cimport (Node, Version, node_at, node_key, node_key_size, version_above, version_at,
+from .memtable_node cimport (Node, Version, node_at, node_key, node_key_size, version_above, version_at, version_kind,
                              version_oldest)
 from .status cimport NO_MEMORY, NO_OFFSET, fail
 from .view cimport View, view_release, view_with_memtable
@@ -29,7 +29,7 @@ cdef int _copy_versions(const Memtable *old, const Node *node, uint64_t after, M
     cdef int status = 0
     while status == 0 and version.ts <= after:
         status = memtable_insert(fresh, node_key(node), node_key_size(node), hash_value, version.ts,
-                                 <int> (version.place & 3), <const char *> (version + 1), version.value_size)
+                                 version_kind(version), <const char *> (version + 1), version.value_size)
         if link == node.newest:
             break
         link = version_above(old.arena, node.newest, version.ts)

@@ -23,7 +23,7 @@ from libc.string cimport memcpy, memset
 from .batch cimport Operation, operation_get
 from .block cimport KIND_DELETE, KIND_RANGE_DELETE
 from .claims cimport Claims, claims_new
-from .cursor cimport Cursor, Found, RangeTombstone, compare_keys
+from .cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
 from .engine cimport DURABILITY_COMMIT, Engine, Validation
 from .gaps cimport gaps_clear
 from .hashing cimport key_hash, slot_of_hash
@@ -408,7 +408,7 @@ cdef class TransactionKeySpace:
 
     cdef object read(self, object key, bint is_validated):
         cdef Key internal_key
-        cdef Found version
+        cdef VersionRef version
         cdef uint64_t hash_value
         cdef int status
         self.core.require_open()
@@ -525,7 +525,7 @@ cdef class TransactionKeySpace:
                              hidden, tombstone_count)
             scan.owner = core
             if has_own:
-                scan.read_over(core.writes)
+                scan.set_own_writes(core.writes)
             result.core, result.scan, result.prefix, result.is_reverse = core, scan, self.prefix, reverse
             if core.tracks_reads:
                 # start with an empty range where the scan begins; it grows with each row returned

@@ -7,7 +7,7 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .cursor cimport Cursor, Found, RangeTombstone
+from .cursor cimport Cursor, RangeTombstone, VersionRef
 from .memtable cimport Memtable
 from .table cimport Table
 
@@ -41,7 +41,7 @@ cdef int view_gather_tombstones(View *view) noexcept nogil             # fills `
 # Point read; the caller is inside the guard. 1: `out` holds a live value (KIND_PUT or KIND_POINTER),
 # 0: there is none at `snapshot`, BUSY: needs a disk read and may_block is false.
 cdef int view_get(View *view, uint32_t partition_index, const char *key, size_t key_size, uint64_t hash_value,
-                  uint64_t snapshot, bint may_block, Found *out) noexcept nogil
+                  uint64_t snapshot, bint may_block, VersionRef *out) noexcept nogil
 # Prefetches the memory that view_get will touch for this key. Run steps 0, 1 and 2 in turn, each for all keys of a
 # group before the next.
 cdef void view_prefetch(View *view, uint32_t partition_index, const char *key, size_t key_size, uint64_t hash_value,

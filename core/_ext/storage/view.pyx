@@ -11,7 +11,7 @@ from libc.string cimport memcpy
 
 from .block cimport KIND_DELETE
 from .census cimport VIEW, count_birth, count_death
-from .cursor cimport Cursor, Found, RangeTombstone, compare_keys
+from .cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
 from .limits cimport MAX_LEVELS
 from .memtable cimport (Memtable, memtable_cursor, memtable_get, memtable_prefetch, memtable_release, memtable_retain)
 from .platform cimport add_u32, load_u32, relaxed_u64, sub_u32
@@ -177,7 +177,7 @@ cdef Table *_table_of_level(const Level *level, const char *key, size_t key_size
 
 
 cdef int _find_version(Partition *partition, const char *key, size_t key_size, uint64_t hash_value,
-                       uint64_t snapshot, bint may_block, Found *out) noexcept nogil:
+                       uint64_t snapshot, bint may_block, VersionRef *out) noexcept nogil:
     """The newest version with ts <= snapshot, deletes included."""
     cdef Table *of_level[MAX_LEVELS]
     cdef Table *table
@@ -262,7 +262,7 @@ cdef inline bint _has_tombstones(View *view, Partition *partition) noexcept nogi
 
 
 cdef int view_get(View *view, uint32_t partition_index, const char *key, size_t key_size, uint64_t hash_value,
-                  uint64_t snapshot, bint may_block, Found *out) noexcept nogil:
+                  uint64_t snapshot, bint may_block, VersionRef *out) noexcept nogil:
     cdef Partition *partition = &view.partitions[partition_index]
     cdef int status = _find_version(partition, key, key_size, hash_value, snapshot, may_block, out)
     if status <= 0:
@@ -278,7 +278,7 @@ cdef int view_changed_key(View *view, uint32_t partition_index, const char *key,
                           uint64_t since, bint may_block) noexcept nogil:
     cdef Partition *partition = &view.partitions[partition_index]
     cdef Table *table
-    cdef Found version
+    cdef VersionRef version
     cdef uint32_t i
     cdef int status
     cdef uint64_t latest = <uint64_t> -1

@@ -14,7 +14,7 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .cursor cimport Cursor, Found, RangeTombstone
+from .cursor cimport Cursor, RangeTombstone, VersionRef
 from .gaps cimport Gaps
 from .memtable cimport Memtable
 from .runs cimport RunFolder, Runs, runs_last
@@ -81,12 +81,12 @@ cdef int write_set_add(WriteSet *write_set, int kind, uint32_t slot, const char 
 # that came later counts as KIND_DELETE. 0: not written here. The value is borrowed until the next
 # call with this write set.
 cdef int write_set_get(WriteSet *write_set, const char *key, size_t key_size, uint64_t hash_value,
-                       Found *out) noexcept nogil
+                       VersionRef *out) noexcept nogil
 # Whether a key with start <= key < stop may be among the puts, pointers and deletes; costs no index.
 cdef bint write_set_may_have(const WriteSet *write_set, const char *start, size_t start_size, const char *stop,
                              size_t stop_size) noexcept nogil
 # Whether this key is greater than all written keys of its area, and so was not written. Needs no index.
-cdef bint write_set_is_behind(const WriteSet *write_set, const char *key, size_t key_size) noexcept nogil
+cdef bint write_set_ends_before(const WriteSet *write_set, const char *key, size_t key_size) noexcept nogil
 # A cursor over the own puts, pointers and deletes: (key, sequence descending), ts = sequence. It retains its index, so
 # it may outlive later writes, a rollback and the write set. It shows all earlier writes, possibly some later ones, and
 # undone ones. A scan must skip the undone entries, and those with ts > the last_sequence at its start.

@@ -29,7 +29,7 @@ from libc.string cimport memcmp
 from .batch cimport Operation, operation_get, operation_put, operation_size, varint_size
 from .block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from .census cimport WRITE_SET, count_birth, count_death
-from .cursor cimport Cursor, Found, RangeTombstone, compare_keys
+from .cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
 from .gaps cimport gaps_clear, gaps_cut, gaps_free
 from .hashing cimport key_hash, slot_of_hash
 from .interpreter cimport PyThreadState, release_gil, restore_gil
@@ -171,7 +171,7 @@ cdef inline void _note_area(WriteSet *write_set, const char *key, size_t key_siz
     write_set.area_count += 1
 
 
-cdef bint write_set_is_behind(const WriteSet *write_set, const char *key, size_t key_size) noexcept nogil:
+cdef bint write_set_ends_before(const WriteSet *write_set, const char *key, size_t key_size) noexcept nogil:
     cdef uint64_t area = _area(key, key_size)
     cdef uint32_t i
     if write_set.area_count > WRITE_SET_AREAS or write_set.has_range_deletes:
@@ -305,7 +305,7 @@ cdef int _catch_up(WriteSet *write_set) noexcept nogil:
 
 
 # Walks the payload; the last operation that touches the key decides.
-cdef int _get_by_walk(const WriteSet *write_set, const char *key, size_t key_size, Found *out) noexcept nogil:
+cdef int _get_by_walk(const WriteSet *write_set, const char *key, size_t key_size, VersionRef *out) noexcept nogil:
     cdef Operation operation
     cdef Walk walk
     cdef int is_written = 0, status
@@ -331,7 +331,7 @@ cdef int _get_by_walk(const WriteSet *write_set, const char *key, size_t key_siz
 
 # Like memtable_get, but skips rolled-back writes.
 cdef int _get_by_index(WriteSet *write_set, const char *key, size_t key_size, uint64_t hash_value,
-                       Found *out) noexcept nogil:
+                       VersionRef *out) noexcept nogil:
     cdef uint64_t newest = LAST_SEQUENCE
     cdef size_t interval
     cdef int status
@@ -350,7 +350,7 @@ cdef int _get_by_index(WriteSet *write_set, const char *key, size_t key_size, ui
 
 
 cdef int _get_by_runs(WriteSet *write_set, const char *key, size_t key_size, uint64_t hash_value,
-                      Found *out) noexcept nogil:
+                      VersionRef *out) noexcept nogil:
     cdef uint64_t newest = LAST_SEQUENCE
     cdef size_t interval = 1
     cdef int status = 0
@@ -365,12 +365,12 @@ cdef int _get_by_runs(WriteSet *write_set, const char *key, size_t key_size, uin
 
 
 cdef int write_set_get(WriteSet *write_set, const char *key, size_t key_size, uint64_t hash_value,
-                       Found *out) noexcept nogil:
+                       VersionRef *out) noexcept nogil:
     cdef uint64_t deleted_at
     cdef int status
     if write_set.operation_count <= WRITE_SET_LINEAR_OPERATIONS and write_set.runs == NULL:
         return _get_by_walk(write_set, key, key_size, out)
-    if write_set_is_behind(write_set, key, key_size):
+    if write_set_ends_before(write_set, key, key_size):
         return 0
     status = _catch_up(write_set)
     if status < 0:
@@ -609,7 +609,7 @@ cdef class WriteSetProbe:
 
     def get(self, bytes key not None):
         """(kind, sequence, value) of the latest own write of `key`, or None."""
-        cdef Found version
+        cdef VersionRef version
         cdef int status = write_set_get(self._write_set, key, len(key), key_hash(<const char *> key, len(key)),
                                         &version)
         if status < 0:

@@ -28,7 +28,7 @@ from ..storage.keys cimport Input, input_close, input_open
 from ..storage.platform cimport get_u64, put_u64
 from ..storage.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, fail, raise_status
 from .document cimport (Container, MAX_DOCUMENT_DEPTH, container_finish, container_open, container_piece, piece_end)
-from .key_values cimport (NUMBER_MINUS_INFINITY, NUMBER_NAN, Source, key_damaged, key_invert, next_byte,
+from .key_values cimport (NUMBER_MINUS_INFINITY, NUMBER_NAN, KeyReader, key_damaged, key_invert, next_byte,
                           put_any_number, put_decimal, put_fixed, put_float, put_guarded_text, put_int, put_text,
                           read_any_number, read_decimal, read_fixed, read_float, read_guarded_text, read_int, read_text)
 from .record cimport FIELD_NULL, FIELD_VALUE, value_append, value_to_python
@@ -96,16 +96,16 @@ cdef int put_interval(const char *value, size_t size, Buffer *out) noexcept nogi
     return put_int(span.days, out) if status == 0 else status
 
 
-cdef int read_interval(Source *source, Buffer *out) noexcept nogil:
+cdef int read_interval(KeyReader *reader, Buffer *out) noexcept nogil:
     cdef Span span
     cdef int64_t days, rest
-    cdef int status = read_int(source, &days)
+    cdef int status = read_int(reader, &days)
     if status == 0:
-        status = read_int(source, &rest)
+        status = read_int(reader, &rest)
     if status == 0:
-        status = read_int(source, &span.months)
+        status = read_int(reader, &span.months)
     if status == 0:
-        status = read_int(source, &span.days)
+        status = read_int(reader, &span.days)
     if status < 0:
         return status
     if (not fits_32(span.months) or not fits_32(span.days) or not 0 <= rest < DAY_MICROSECONDS
@@ -139,24 +139,24 @@ cdef int put_scalar(int kind, const char *value, size_t size, Buffer *out) noexc
     return put_int(number, out) if status == 0 else status
 
 
-cdef int read_scalar(int kind, Source *source, Buffer *out) noexcept nogil:
+cdef int read_scalar(int kind, KeyReader *reader, Buffer *out) noexcept nogil:
     cdef char fixed[UUID_BYTES]
     cdef int64_t number
     cdef double real
     cdef int status
     if kind == VALUE_TEXT or kind == VALUE_BYTES:
-        return read_guarded_text(source, out)
+        return read_guarded_text(reader, out)
     if kind == VALUE_FLOAT:
-        status = read_float(source, &real)
+        status = read_float(reader, &real)
         return float_append(out, real) if status == 0 else status
     if kind == VALUE_DECIMAL:
-        return read_decimal(source, out)
+        return read_decimal(reader, out)
     if kind == VALUE_INTERVAL:
-        return read_interval(source, out)
+        return read_interval(reader, out)
     if kind == VALUE_UUID:
-        status = read_fixed(source, fixed, UUID_BYTES)
+        status = read_fixed(reader, fixed, UUID_BYTES)
         return buffer_append(out, fixed, UUID_BYTES) if status == 0 else status
-    status = read_int(source, &number)
+    status = read_int(reader, &number)
     return int_append(out, number) if status == 0 else status
 
 
@@ -279,23 +279,23 @@ cdef int put_bson(int kind, const char *p, size_t size, Buffer *out) noexcept no
     return put_text(p, size, out)                           # the subtype of a binary is its first byte
 
 
-cdef int read_bson(int kind, Source *source, Buffer *out) noexcept nogil:
+cdef int read_bson(int kind, KeyReader *reader, Buffer *out) noexcept nogil:
     cdef char fixed[OBJECT_ID_BYTES]
     cdef int status
     if kind == VALUE_OBJECT_ID:
-        status = read_fixed(source, fixed, OBJECT_ID_BYTES)
+        status = read_fixed(reader, fixed, OBJECT_ID_BYTES)
         return buffer_append(out, fixed, OBJECT_ID_BYTES) if status == 0 else status
     if kind == VALUE_BSON_TIMESTAMP:
-        status = read_fixed(source, fixed, BSON_TIMESTAMP_BYTES)
+        status = read_fixed(reader, fixed, BSON_TIMESTAMP_BYTES)
         put_u64(fixed, swap_bytes(get_u64(fixed)))
         return buffer_append(out, fixed, BSON_TIMESTAMP_BYTES) if status == 0 else status
     if kind == VALUE_MIN_KEY or kind == VALUE_MAX_KEY:
         return 0
-    status = read_text(source, out)
+    status = read_text(reader, out)
     if kind == VALUE_REGEX and status == 0:
         status = buffer_byte(out, 0)
         if status == 0:
-            status = read_text(source, out)
+            status = read_text(reader, out)
     return status
 
 
@@ -327,24 +327,24 @@ cdef int put_any(const char *p, size_t size, Buffer *out, int depth) noexcept no
     return put_scalar(kind, p, size, out)
 
 
-cdef int read_container(Source *source, int first, Buffer *out, Buffer *ends, int depth) noexcept nogil:
+cdef int read_container(KeyReader *reader, int first, Buffer *out, Buffer *ends, int depth) noexcept nogil:
     cdef size_t start = out.size, ends_start = ends.size
     cdef int byte, status = 0
     if depth == MAX_DOCUMENT_DEPTH:
         return key_damaged()
     while status == 0:
-        byte = next_byte(source)
+        byte = next_byte(reader)
         if byte == ANY_END:
             break
         if first == ANY_OBJECT:
             if byte != NAME_FOLLOWS:
                 return key_damaged()
-            status = read_text(source, out)
+            status = read_text(reader, out)
             if status == 0:
                 status = piece_end(out, start, ends)
-            byte = next_byte(source)
+            byte = next_byte(reader)
         if status == 0:
-            status = read_any(source, byte, out, ends, depth + 1)
+            status = read_any(reader, byte, out, ends, depth + 1)
         if status == 0:
             status = piece_end(out, start, ends)
     if status < 0:
@@ -352,13 +352,13 @@ cdef int read_container(Source *source, int first, Buffer *out, Buffer *ends, in
     return container_finish(out, start, VALUE_JSON if first == ANY_OBJECT else VALUE_ARRAY, ends, ends_start)
 
 
-cdef int read_any(Source *source, int first, Buffer *out, Buffer *ends, int depth) noexcept nogil:
+cdef int read_any(KeyReader *reader, int first, Buffer *out, Buffer *ends, int depth) noexcept nogil:
     """Appends the document whose key has the first byte `first`, which was read already."""
     cdef int kind, status
     if NUMBER_MINUS_INFINITY <= first <= NUMBER_NAN:
-        return read_any_number(source, first, out)
+        return read_any_number(reader, first, out)
     if first == ANY_OBJECT or first == ANY_ARRAY:
-        return read_container(source, first, out, ends, depth)
+        return read_container(reader, first, out, ends, depth)
     if first == ANY_NULL:
         return buffer_byte(out, VALUE_NULL)
     if first == ANY_FALSE or first == ANY_TRUE:
@@ -370,10 +370,10 @@ cdef int read_any(Source *source, int first, Buffer *out, Buffer *ends, int dept
             if status < 0:
                 return status
             if kind > VALUE_UUID:
-                return read_bson(kind, source, out)
+                return read_bson(kind, reader, out)
             if kind == VALUE_TEXT or kind == VALUE_BYTES:
-                return read_text(source, out)
-            return read_scalar(kind, source, out)
+                return read_text(reader, out)
+            return read_scalar(kind, reader, out)
     return key_damaged()
 
 
@@ -396,20 +396,20 @@ cdef int key_append_null(const KeyColumn *column, Buffer *out) noexcept nogil:
 
 
 cdef int key_read(const KeyColumn *column, const char **p, const char *end, Buffer *out, Buffer *ends) noexcept nogil:
-    cdef Source source
+    cdef KeyReader reader
     cdef int status
     if p[0] == end:
         return key_damaged()
     if <uint8_t> p[0][0] == column.null_byte:
         p[0] += 1
         return FIELD_NULL
-    source.p, source.end, source.mask = <const uint8_t *> p[0], <const uint8_t *> end, column.mask
+    reader.p, reader.end, reader.mask = <const uint8_t *> p[0], <const uint8_t *> end, column.mask
     if column.kind <= VALUE_UUID:
-        status = read_scalar(column.kind, &source, out)
+        status = read_scalar(column.kind, &reader, out)
     else:
         ends.size = 0
-        status = read_any(&source, next_byte(&source), out, ends, 0)
-    p[0] = <const char *> source.p
+        status = read_any(&reader, next_byte(&reader), out, ends, 0)
+    p[0] = <const char *> reader.p
     return FIELD_VALUE if status == 0 else status
 
 

@@ -21,34 +21,34 @@ cdef enum:
     NUMBER_NAN = 0x25
 
 # The position in a key that is being read. Each byte is XORed with `mask`.
-cdef struct Source:
+cdef struct KeyReader:
     const uint8_t *p
     const uint8_t *end
     uint8_t mask                     # 0 or 0xFF
 
-cdef inline int next_byte(Source *source) noexcept nogil:
+cdef inline int next_byte(KeyReader *reader) noexcept nogil:
     """The byte, or -1 at the end."""
-    if source.p == source.end:
+    if reader.p == reader.end:
         return -1
-    source.p += 1
-    return (source.p - 1)[0] ^ source.mask
+    reader.p += 1
+    return (reader.p - 1)[0] ^ reader.mask
 
 cdef int key_damaged() noexcept nogil
 cdef void key_invert(Buffer *out, size_t start) noexcept nogil         # all bytes from `start` on
 cdef int put_int(int64_t value, Buffer *out) noexcept nogil
-cdef int read_int(Source *source, int64_t *out) noexcept nogil
+cdef int read_int(KeyReader *reader, int64_t *out) noexcept nogil
 cdef int put_fixed(const char *p, size_t size, Buffer *out) noexcept nogil     # a fixed size, at least 1
-cdef int read_fixed(Source *source, char *p, size_t size) noexcept nogil
+cdef int read_fixed(KeyReader *reader, char *p, size_t size) noexcept nogil
 cdef int put_float(double value, Buffer *out) noexcept nogil
-cdef int read_float(Source *source, double *out) noexcept nogil
+cdef int read_float(KeyReader *reader, double *out) noexcept nogil
 cdef int put_text(const char *p, size_t size, Buffer *out) noexcept nogil
-cdef int read_text(Source *source, Buffer *out) noexcept nogil
+cdef int read_text(KeyReader *reader, Buffer *out) noexcept nogil
 # The same with a guard byte, for positions that may also hold a NULL.
 cdef int put_guarded_text(const char *p, size_t size, Buffer *out) noexcept nogil
-cdef int read_guarded_text(Source *source, Buffer *out) noexcept nogil
+cdef int read_guarded_text(KeyReader *reader, Buffer *out) noexcept nogil
 # `value` and what is appended to `out` are decimals as records hold them.
 cdef int put_decimal(const char *value, size_t size, Buffer *out) noexcept nogil
-cdef int read_decimal(Source *source, Buffer *out) noexcept nogil
+cdef int read_decimal(KeyReader *reader, Buffer *out) noexcept nogil
 # Encodes an INT, FLOAT or DECIMAL by its numeric value alone. Reading it gives a document.
 cdef int put_any_number(int kind, const char *value, size_t size, Buffer *out) noexcept nogil
-cdef int read_any_number(Source *source, int first, Buffer *out) noexcept nogil
+cdef int read_any_number(KeyReader *reader, int first, Buffer *out) noexcept nogil

@@ -43,8 +43,8 @@ cdef int put_int(int64_t value, Buffer *out) noexcept nogil:
     return 0
 
 
-cdef int read_int(Source *source, int64_t *out) noexcept nogil:
-    cdef int first = next_byte(source), size, i
+cdef int read_int(KeyReader *reader, int64_t *out) noexcept nogil:
+    cdef int first = next_byte(reader), size, i
     cdef uint64_t value
     if first <= 0 or first == 0xFF:
         return key_damaged()
@@ -52,12 +52,12 @@ cdef int read_int(Source *source, int64_t *out) noexcept nogil:
         out[0] = first - <int> INT_BIAS
         return 0
     size = <int> INT_NEGATIVE - first if first < INT_NEGATIVE else first - <int> INT_POSITIVE
-    if source.end - source.p < size:
+    if reader.end - reader.p < size:
         return key_damaged()
     value = <uint64_t> -1 if first < INT_NEGATIVE else 0
     for i in range(size):
-        value = value << 8 | (source.p[i] ^ source.mask)
-    source.p += size
+        value = value << 8 | (reader.p[i] ^ reader.mask)
+    reader.p += size
     out[0] = <int64_t> value
     return 0
 
@@ -70,18 +70,18 @@ cdef int put_fixed(const char *p, size_t size, Buffer *out) noexcept nogil:
     return buffer_append(out, p, size) if status == 0 else status
 
 
-cdef int read_fixed(Source *source, char *p, size_t size) noexcept nogil:
+cdef int read_fixed(KeyReader *reader, char *p, size_t size) noexcept nogil:
     cdef size_t i
     cdef int first
-    if source.p == source.end:
+    if reader.p == reader.end:
         return key_damaged()
-    first = source.p[0] ^ source.mask
-    source.p += first == GUARD_LOW or first == GUARD_HIGH
-    if <size_t> (source.end - source.p) < size:
+    first = reader.p[0] ^ reader.mask
+    reader.p += first == GUARD_LOW or first == GUARD_HIGH
+    if <size_t> (reader.end - reader.p) < size:
         return key_damaged()
     for i in range(size):
-        p[i] = <char> (source.p[i] ^ source.mask)
-    source.p += size
+        p[i] = <char> (reader.p[i] ^ reader.mask)
+    reader.p += size
     return 0
 
 
@@ -97,9 +97,9 @@ cdef int put_float(double value, Buffer *out) noexcept nogil:
     return put_fixed(<const char *> &bits, 8, out)
 
 
-cdef int read_float(Source *source, double *out) noexcept nogil:
+cdef int read_float(KeyReader *reader, double *out) noexcept nogil:
     cdef uint64_t bits
-    cdef int status = read_fixed(source, <char *> &bits, 8)
+    cdef int status = read_fixed(reader, <char *> &bits, 8)
     if status < 0:
         return status
     bits = swap_bytes(bits)
@@ -154,25 +154,25 @@ cdef int put_guarded_text(const char *p, size_t size, Buffer *out) noexcept nogi
     return put_text(p, size, out) if status == 0 else status
 
 
-cdef int read_text(Source *source, Buffer *out) noexcept nogil:
-    cdef uint64_t word, mask = <uint64_t> 0 - (source.mask & 1)
+cdef int read_text(KeyReader *reader, Buffer *out) noexcept nogil:
+    cdef uint64_t word, mask = <uint64_t> 0 - (reader.mask & 1)
     cdef char *to
     cdef int byte
-    cdef int status = buffer_reserve(out, source.end - source.p)
+    cdef int status = buffer_reserve(out, reader.end - reader.p)
     if status < 0:
         return status
     to = out.data + out.size
     while True:
-        if source.end - source.p >= 8:
-            word = get_u64(source.p) ^ mask
+        if reader.end - reader.p >= 8:
+            word = get_u64(reader.p) ^ mask
             if not has_special(word):
                 put_u64(to, word)
-                source.p += 8
+                reader.p += 8
                 to += 8
                 continue
-        byte = next_byte(source)
+        byte = next_byte(reader)
         if byte == 1:
-            byte = next_byte(source) - 1
+            byte = next_byte(reader) - 1
             if byte != 0 and byte != 1:
                 return key_damaged()
         elif byte <= 0:
@@ -182,13 +182,13 @@ cdef int read_text(Source *source, Buffer *out) noexcept nogil:
         to += 1
 
 
-cdef int read_guarded_text(Source *source, Buffer *out) noexcept nogil:
+cdef int read_guarded_text(KeyReader *reader, Buffer *out) noexcept nogil:
     cdef int first
-    if source.p == source.end:
+    if reader.p == reader.end:
         return key_damaged()
-    first = source.p[0] ^ source.mask
-    source.p += first == GUARD_LOW or first == GUARD_HIGH
-    return read_text(source, out)
+    first = reader.p[0] ^ reader.mask
+    reader.p += first == GUARD_LOW or first == GUARD_HIGH
+    return read_text(reader, out)
 
 
 # -------------------------------------------------------------------- numbers
@@ -231,9 +231,9 @@ cdef void key_invert(Buffer *out, size_t start) noexcept nogil:
         out.data[i] = ~out.data[i]
 
 
-cdef int read_number(Source *source, int first, Number *number, Buffer *digits) noexcept nogil:
+cdef int read_number(KeyReader *reader, int first, Number *number, Buffer *digits) noexcept nogil:
     """Reads a number whose first byte is consumed. The digits have no trailing zeros; zero has the digit 0."""
-    cdef uint8_t mask = source.mask
+    cdef uint8_t mask = reader.mask
     cdef int byte, status
     digits.size = 0
     number.exponent, number.digit_count = 0, 0
@@ -247,12 +247,12 @@ cdef int read_number(Source *source, int first, Number *number, Buffer *digits) 
         return buffer_byte(digits, 48)
     if first == NUMBER_NEGATIVE:
         number.form = DECIMAL_NEGATIVE
-        source.mask = ~source.mask
+        reader.mask = ~reader.mask
     elif first != NUMBER_POSITIVE:
         return key_damaged()
-    status = read_int(source, &number.exponent)
+    status = read_int(reader, &number.exponent)
     while status == 0:
-        byte = next_byte(source)
+        byte = next_byte(reader)
         if byte < 0 or byte > 199:
             status = key_damaged()
             break
@@ -261,7 +261,7 @@ cdef int read_number(Source *source, int first, Number *number, Buffer *digits) 
             status = buffer_byte(digits, 48 + byte // 2 % 10)
         if byte % 2 == 0:
             break
-    source.mask = mask
+    reader.mask = mask
     if status < 0:
         return status
     if digits.data[digits.size - 1] == 48 and digits.size > 1:
@@ -385,13 +385,13 @@ cdef int number_value(Number *number, Buffer *digits, Buffer *out) noexcept nogi
     return number_append(out, number, digits.data) if status == 0 else status
 
 
-cdef int read_decimal(Source *source, Buffer *out) noexcept nogil:
+cdef int read_decimal(KeyReader *reader, Buffer *out) noexcept nogil:
     cdef char storage[STACK_DIGITS]
     cdef Buffer digits
     cdef Number number
     cdef int status
     buffer_init(&digits, storage, STACK_DIGITS)
-    status = read_number(source, next_byte(source), &number, &digits)
+    status = read_number(reader, next_byte(reader), &number, &digits)
     if status == 0:
         status = write_out(&number, &digits)
     if status == 0:
@@ -400,13 +400,13 @@ cdef int read_decimal(Source *source, Buffer *out) noexcept nogil:
     return status
 
 
-cdef int read_any_number(Source *source, int first, Buffer *out) noexcept nogil:
+cdef int read_any_number(KeyReader *reader, int first, Buffer *out) noexcept nogil:
     cdef char storage[STACK_DIGITS]
     cdef Buffer digits
     cdef Number number
     cdef int status
     buffer_init(&digits, storage, STACK_DIGITS)
-    status = read_number(source, first, &number, &digits)
+    status = read_number(reader, first, &number, &digits)
     if status == 0:
         status = number_value(&number, &digits, out)
     buffer_free(&digits)

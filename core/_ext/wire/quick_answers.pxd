@@ -12,7 +12,7 @@ cdef class QuickAnswers:
     cdef object waiting
     cdef object put
     cdef object gate
-    cdef public int welcomed
+    cdef public int generation_checked
     cdef public bint is_sealed
     cdef dict statements
     cdef public bint is_ready

@@ -14,15 +14,15 @@ class _Gate(Protocol):
 class QuickAnswers:
     """The fast path of one connection.
 
-    is_ready    the learned statements are still valid, and nothing else is running
-    is_busy     a call is running that is not answered here
-    is_inside   the session is in a transaction
-    state       the session's state
-    is_sealed   the connection is encrypted, so other code reads and writes the socket
-    calls       other calls that return at once, by name
-    strict_ts   of a cluster node: returns 0 while its data may be stale
-    welcomed    the gate's `generation` when the client's access was last checked
-    handle      the socket's descriptor; -1 when it is closed
+    is_ready            the learned statements are still valid, and nothing else is running
+    is_busy             a call is running that is not answered here
+    is_inside           the session is in a transaction
+    state               the session's state
+    is_sealed           the connection is encrypted, so other code reads and writes the socket
+    calls               other calls that return at once, by name
+    strict_ts           of a cluster node: returns 0 while its data may be stale
+    generation_checked  the gate's `generation` when the client's access was last checked
+    handle              the socket's descriptor; -1 when it is closed
 
     A call takes its number and its arguments, and returns the items of the answer after the number. It returns None if
     it did nothing and the general path must run, or True if it will send the answer later; the connection `is_busy`
@@ -34,7 +34,7 @@ class QuickAnswers:
     is_inside: bool
     is_sealed: bool
     state: int
-    welcomed: int
+    generation_checked: int
     handle: int
     calls: dict[str, _Call]
     strict_ts: Callable[[], int] | None
@@ -58,6 +58,6 @@ class QuickAnswers:
         everything needs the general path. OSError; CorruptionError, LimitExceeded."""
     def finish(self, message: bytes) -> bool:
         """From any thread: sends the answer to the running call. False: the general path must send it."""
-    def answered(self, message: bytes) -> bytes | None:
+    def answer_message(self, message: bytes) -> bytes | None:
         """The answer to a message, when other code owns the socket. Empty: it comes later. None: the message needs the
         general path."""

@@ -46,7 +46,7 @@ cdef class QuickAnswers:
                  waiting, put, gate):
         self.frames, self.codec, self.statements, self.calls = frames, codec, {}, {}
         self.handle, self.mutex, self.unsent, self.waiting, self.put = handle, mutex, unsent, waiting, put
-        self.gate, self.welcomed = gate, gate.generation
+        self.gate, self.generation_checked = gate, gate.generation
 
     def learn(self, int number, tuple classes, read, bytes version not None, str tag not None, other not None):
         cdef _Statement statement = _Statement.__new__(_Statement)
@@ -64,8 +64,8 @@ cdef class QuickAnswers:
 
     cdef bint is_free(self) except -1:
         """Under the mutex: whether the next call may be answered here."""
-        return (self.is_ready and not self.is_busy and not self.unsent and self.welcomed == self.gate.generation
-                and (self.strict_ts is None or self.strict_ts()))
+        return (self.is_ready and not self.is_busy and not self.unsent
+                and self.generation_checked == self.gate.generation and (self.strict_ts is None or self.strict_ts()))
 
     def serve(self):
         cdef char storage[STACK_BYTES]
@@ -112,7 +112,7 @@ cdef class QuickAnswers:
             self.put(PyBytes_FromStringAndSize(data + sent, size - sent))
         return 0
 
-    def answered(self, bytes message not None):
+    def answer_message(self, bytes message not None):
         """The answer to a message. Empty: it comes later. None: the message needs the general path."""
         cdef char storage[STACK_BYTES]
         cdef Buffer out

@@ -21,7 +21,7 @@ cdef class Frames:
     cdef bint is_torn                # a part of a message was sent, and the rest will never be
     cdef readonly bint is_unwritten  # the last message could not be encoded, so nothing was sent
     cdef public bytes answers
-    cdef readonly object answered    # number of the last call whose answer was given
+    cdef readonly object last_answered  # number of the last call whose answer was given
     # 1: the next whole frame; 0: it has not come yet.
     cdef int next(self, Frame *frame) except -1
     # Reads what has come; 0: the other side has closed. BlockingIOError.

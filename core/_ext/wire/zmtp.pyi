@@ -8,7 +8,7 @@ class Frames:
     """Parses what a peer sends, in pieces of any size. `answers`: the PONGs to send for its PINGs."""
 
     answers: bytes
-    answered: Any
+    last_answered: Any
     is_unwritten: bool
     limit: int
     def __init__(self, limit: int) -> None: ...
@@ -21,7 +21,7 @@ class Frames:
         """(whether it is a command, body) of each whole frame. LimitExceeded; CorruptionError."""
     def send(self, handle: int, message: Any, codec: Codec, timeout_ms: int = -1) -> None:
         """A whole message. TypeError, ValueError: it cannot be written; OSError."""
-    def found(self, number: int, codec: Codec) -> list[Any] | None:
+    def poll_answer(self, number: int, codec: Codec) -> list[Any] | None:
         """The answer to the call `number`, as answer() gives it; None: it has not come."""
     def answer(self, handle: int, number: int, codec: Codec, timeout_ms: int = -1) -> list[Any]:
         """Waits for the answer to the call `number`: a list. In a "rows" answer the rows are tuples. OSError;

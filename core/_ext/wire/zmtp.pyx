@@ -236,7 +236,7 @@ cdef class Frames:
         finally:
             buffer_free(&out)
 
-    def found(self, number, Codec codec not None):
+    def poll_answer(self, number, Codec codec not None):
         """The answer to the call `number`, as answer() gives it; None: it has not come."""
         cdef Frame frame
         while self.next(&frame):
@@ -250,7 +250,7 @@ cdef class Frames:
         """Waits for the answer to the call `number`: a list. In a "rows" answer the rows are tuples. OSError;
         CorruptionError, LimitExceeded."""
         while True:
-            answer = self.found(number, codec)
+            answer = self.poll_answer(number, codec)
             if answer is not None:
                 return answer
             self.receive(handle, timeout_ms)
@@ -283,5 +283,5 @@ cdef class Frames:
         if count < 2 or p != end:
             checked(fail(CORRUPTION, "an answer is a list: number, status and what belongs to it", NULL,
                          <uint64_t> NO_OFFSET))
-        self.answered = number
+        self.last_answered = number
         return answer

@@ -81,7 +81,7 @@ class Calls(FileCalls):
         self._snapshots: dict[int, Snapshot] = {}
         self._numbers = itertools.count(1)
         self._interruption = Cancellation()                  # of the call that runs
-        self.welcomed = 0                                    # Gate.generation at the last check of its key
+        self.generation_checked = 0                          # Gate.generation at the last check of its key
         self._identity: bytes | None = None                  # of a session that another connection may resume
         self.receipts: Receipts | None = None
         self._quick = QuickCalls(self, peer, server.changes)
@@ -110,7 +110,7 @@ class Calls(FileCalls):
             if not self.is_welcome:
                 raise Unauthorized("keys have changed since this connection was made")
             _ = self.session
-        self.welcomed = generation
+        self.generation_checked = generation
         for session in (self._session, self._inner):
             if session is not None:
                 session.within = self._interruption

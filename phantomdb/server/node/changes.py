@@ -68,7 +68,7 @@ class Changes:
         self.woken = -1                                      # to be polled for input; then call answer_many()
         if replica is not None:
             self.woken = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
-            replica.tell_outcomes(self.woken, self._answer)
+            replica.set_outcome_fd(self.woken, self._answer)
         self.begun: list[Begun] = []                         # since hand_over(), by all connections
         self._only, self._rounds = -1, 0                     # the only active connection, and for how many polls
         self._groups: SimpleQueue[list[Begun]] = SimpleQueue()                   # an empty group ends the thread
@@ -145,5 +145,5 @@ class Changes:
             self._groups.put([])
             self._thread.join()
         if self._replica is not None:                        # waiting clients retry with the next leader
-            self._replica.tell_outcomes(-1)
+            self._replica.set_outcome_fd(-1)
             os.close(self.woken)

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.client.frames import is_greeting
 from phantomdb.client.link import ask_whether_alive
-from phantomdb.core._ext.storage.files import hurry
+from phantomdb.core._ext.storage.files import forbid_disk_reads
 from phantomdb.core._ext.wire.zmtp import Frames
 from phantomdb.core.errors import PhantomError
 from phantomdb.server.node import gate
@@ -98,11 +98,11 @@ class NodeServer:
 
     def run(self, linger_s: float | None = None) -> None:
         """Run until close(); with `linger_s`, until there has been no client for that long."""
-        hurry(True)                                          # one client's disk read would stall all others
+        forbid_disk_reads(True)                              # one client's disk read would stall all others
         try:
             self._run(linger_s)
         finally:
-            hurry(False)
+            forbid_disk_reads(False)
 
     def _run(self, linger_s: float | None) -> None:
         while not self._is_closing:

@@ -88,7 +88,7 @@ class Peer(Sender):
     def _is_answered(self, body: bytes) -> bool:
         """Answer a call of an encrypted connection by the quick path; return whether that was possible."""
         with self._mutex:
-            answer = self.quick.answered(body) if self.quick.may_answer else None
+            answer = self.quick.answer_message(body) if self.quick.may_answer else None
         if answer:
             self._send_sealed(answer)
         return answer is not None

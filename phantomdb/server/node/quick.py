@@ -56,7 +56,7 @@ class QuickCalls:
             self._session = calls.receipts
             self._changes.leave_receipts(*calls.receipts.session_state)
         self._changes.may_write = session.may_write
-        answers.state, answers.welcomed = calls.state, calls.welcomed
+        answers.state, answers.generation_checked = calls.state, calls.generation_checked
         answers.is_inside = inner is not None or session.rows is not None
         transaction = calls.transaction or (session.rows and session.rows.transaction)
         answers.is_ready = session.only_executor is None and (

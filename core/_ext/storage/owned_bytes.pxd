@@ -5,34 +5,34 @@ from libc.string cimport memcmp, memcpy
 
 from .status cimport NO_MEMORY, NO_OFFSET, fail
 
-cdef struct Held:
-    char *data                       # NULL until the first hold
+cdef struct OwnedBytes:
+    char *data                       # NULL until the first owned_set
     size_t size
     size_t capacity
 
 # Copies the bytes, leaving room for one more so that key_after never allocates.
-cdef inline int hold(Held *held, const char *data, size_t size) noexcept nogil:
+cdef inline int owned_set(OwnedBytes *owned, const char *data, size_t size) noexcept nogil:
     cdef size_t capacity
     cdef char *grown
-    if size + 1 > held.capacity:
+    if size + 1 > owned.capacity:
         capacity = (size + 1) * 2
-        grown = <char *> realloc(held.data, capacity)
+        grown = <char *> realloc(owned.data, capacity)
         if grown == NULL:
             return fail(NO_MEMORY, "no memory for a copy of a row", NULL, NO_OFFSET)
-        held.data = grown
-        held.capacity = capacity
+        owned.data = grown
+        owned.capacity = capacity
     if size:
-        memcpy(held.data, data, size)
-    held.size = size
+        memcpy(owned.data, data, size)
+    owned.size = size
     return 0
 
-cdef inline bint holds(const Held *held, const char *data, size_t size) noexcept nogil:
-    return held.size == size and memcmp(held.data, data, size) == 0
+cdef inline bint owned_equals(const OwnedBytes *owned, const char *data, size_t size) noexcept nogil:
+    return owned.size == size and memcmp(owned.data, data, size) == 0
 
-# The smallest key after the held one: the same key with a zero byte appended. Its size is held.size + 1.
-cdef inline const char *key_after(Held *held) noexcept nogil:
-    held.data[held.size] = 0
-    return held.data
+# The smallest key after this one: the same key with a zero byte appended. Its size is owned.size + 1.
+cdef inline const char *key_after(OwnedBytes *owned) noexcept nogil:
+    owned.data[owned.size] = 0
+    return owned.data
 
 # Allocates a copy of `source`, which may be NULL. Returns 0 or NO_MEMORY.
 cdef inline int copy_bytes(const char *source, size_t size, char **out, size_t *out_size) noexcept nogil:
