@@ -125,7 +125,7 @@ def test_same_version_again_replaces_it_for_a_cursor_that_stands_there() -> None
 
 def test_an_older_version_than_there_is_is_refused() -> None:
     memtable, model = build([(b"a", 5, PUT, b"x")])
-    with pytest.raises(ValueError, match="older"):
+    with pytest.raises(ValueError, match="newer version"):
         memtable.insert(b"a", 4, PUT, b"y")
     assert memtable.scan() == model.rows()
 

@@ -322,7 +322,7 @@ def test_wrong_arguments(house: House) -> None:
                           ((1 << 70,), OverflowError), ({1: 2}, TypeError), ("1", TypeError)]:
         with pytest.raises(error):
             reader.get(None, values)
-    with pytest.raises(ValueError, match="no place"):
+    with pytest.raises(ValueError, match="invalid source or position"):
         RowReader(house.database.store.engine, b"", layout.keys.codec, layout.record_codec, [(0, 1, None, None)])
     assert house.database.store.engine.collectable(0, 0)[0] == []
 

@@ -10,5 +10,5 @@ cdef class ColumnValue(RowExpression):
 cdef class Constant(RowExpression):
     cdef readonly object constant
 
-# Of a CHECK, which holds where it is not known.
+# Whether a row passes CHECK constraints: NULL counts as passing.
 cdef bint none_is_false(tuple tests, object row) except -1

@@ -5,7 +5,7 @@ from typing import Any, Self
 _Evaluator = Callable[[Any], Any]        # a RowExpression, or any function of a row
 
 class RowExpression:
-    """Has a value for each row."""
+    """An expression that yields a value for each row."""
 
     def __call__(self, row: Sequence[Any]) -> Any: ...
 
@@ -18,7 +18,7 @@ class RowFunction(RowExpression):
     def __init__(self, function: _Evaluator) -> None: ...
 
 class ColumnValue(RowExpression):
-    """What stands at `position`."""
+    """The row's value at `position`."""
 
     position: int
     def __init__(self, position: int) -> None: ...
@@ -52,14 +52,14 @@ class ParameterResult(RowExpression):
     def __init__(self, context: Any, expression: RowExpression) -> None: ...
 
 class ParameterTypes:
-    """Whether parameters are those that a statement was bound with. `rules`: of each (class, None for any; is it free
-    to be None or a whole number of another size; bits, 32 or 64, of a whole number that is not; whether a moment has a
-    time zone, None if it does not matter)."""
+    """Tests whether parameters have the types that a statement was bound with. `rules` has a tuple for each: its class
+    (None: any); whether it may be None or an integer of another width; the width otherwise required of an integer, 32
+    or 64; whether a timestamp must have a time zone (None: not checked)."""
 
     def __new__(cls, rules: Sequence[tuple[type | None, bool, int, bool | None]]) -> Self: ...
     def __call__(self, parameters: Sequence[Any]) -> bool: ...
     def all(self, rows: Iterable[Sequence[Any]]) -> bool:
-        """Whether that is so of each row of parameters."""
+        """Whether every row of parameters has these types."""
 
 class FunctionValue(RowExpression):
     """A function of the arguments' values. Strict: NULL when one of them is."""
@@ -67,8 +67,8 @@ class FunctionValue(RowExpression):
     def __init__(self, function: Callable[..., Any], arguments: Iterable[_Evaluator], is_strict: bool) -> None: ...
 
 class Arithmetic(RowExpression):
-    """+, -, * or / of two floats, or these and % of two whole numbers with a result of so many `bits`. What is not
-    plain, such as an overflow, is for `function`."""
+    """+, -, * or / of two floats, or these and % of two integers whose result fits `bits`. All other cases, such as
+    an overflow, go to `function`."""
 
     def __init__(self, name: str, function: Callable[[Any, Any], Any], left: _Evaluator, right: _Evaluator, bits: int
                  ) -> None: ...
@@ -84,7 +84,7 @@ class FloatComparison(RowExpression):
     def __init__(self, name: str, left: _Evaluator, right: _Evaluator) -> None: ...
 
 class Connective(RowExpression):
-    """`and` of its arguments; `or`, where True decides."""
+    """AND of its arguments if `decisive` is False, OR if it is True."""
 
     def __init__(self, arguments: Iterable[_Evaluator], decisive: bool) -> None: ...
 

@@ -1,11 +1,10 @@
 """Expressions over a row as trees of small objects: `expression(row)`; other extensions call `expression.value(row)`.
 
-    a > 5 AND f(b) IS NULL   ->   AllOf( Comparison(">", ColumnValue(0), Constant(5)),
-                                         NullTest(FunctionValue(f, ColumnValue(1))) )
+    a > 5 AND f(b) IS NULL   ->   Connective( Comparison(">", ColumnValue(0), Constant(5)),
+                                              NullTest(FunctionValue(f, ColumnValue(1))) )
 
-rows/evaluate.py builds the trees and knows what is SQL; here is what is done for each row, and nothing is looked
-up on the way. NULL is None. `and`, `or` and the tests know three values, and evaluate only what they must, from left to
-right.
+rows/evaluate.py builds the trees and knows SQL's rules; this module does the work for each row, without any lookups.
+NULL is None. AND, OR and the tests use three-valued logic, and evaluate only what they must, from left to right.
 """
 cimport cython
 from cpython.dict cimport PyDict_GetItemWithError
@@ -35,7 +34,7 @@ cdef dict OPERATORS = {"=": Py_EQ, "<>": Py_NE, "<": Py_LT, "<=": Py_LE, ">": Py
 
 
 cdef class RowExpression:
-    """Has a value for each row."""
+    """An expression that yields a value for each row."""
 
     def __call__(self, row):
         return self.value(row)
@@ -44,13 +43,13 @@ cdef class RowExpression:
         raise NotImplementedError
 
 
-cdef tuple expressions(given):
-    """Of any RowExpressions and functions of a row; the latter are wrapped."""
-    return tuple([expression_of(item) for item in given])
+cdef tuple expressions(evaluators):
+    """RowExpressions from a mix of RowExpressions and functions of a row."""
+    return tuple([expression_of(item) for item in evaluators])
 
 
-cdef RowExpression expression_of(object given):
-    return given if isinstance(given, RowExpression) else RowFunction(given)
+cdef RowExpression expression_of(object evaluator):
+    return evaluator if isinstance(evaluator, RowExpression) else RowFunction(evaluator)
 
 
 @cython.final
@@ -67,28 +66,28 @@ cdef class RowFunction(RowExpression):
 
 
 def computed_rows(rows, tuple expressions not None):
-    """A list with a tuple of the expressions' values for each row; a row that is this tuple already stands there
-    itself."""
+    """A list with a tuple of the expressions' values for each row; a row that already is that tuple is not
+    copied."""
     cdef Py_ssize_t i, count = PyTuple_GET_SIZE(expressions)
-    cdef bint are_in_place = are_columns_in_order(expressions)
-    cdef list found = []
-    cdef tuple made
+    cdef bint is_identity = are_columns_in_order(expressions)
+    cdef list results = []
+    cdef tuple result
     cdef object value
     for row in rows:
-        if are_in_place and type(row) is tuple and PyTuple_GET_SIZE(row) == count:
-            found.append(row)
+        if is_identity and type(row) is tuple and PyTuple_GET_SIZE(row) == count:
+            results.append(row)
             continue
-        made = PyTuple_New(count)
+        result = PyTuple_New(count)
         for i in range(count):
             value = (<RowExpression> PyTuple_GET_ITEM(expressions, i)).value(row)
             Py_INCREF(value)
-            PyTuple_SET_ITEM(made, i, value)
-        found.append(made)
-    return found
+            PyTuple_SET_ITEM(result, i, value)
+        results.append(result)
+    return results
 
 
 cdef bint are_columns_in_order(tuple expressions) noexcept:
-    """Whether they are what stands at 0, 1, 2 and so on."""
+    """Whether the expressions are the columns 0, 1, 2 and so on."""
     cdef Py_ssize_t i
     for i in range(PyTuple_GET_SIZE(expressions)):
         value = <object> PyTuple_GET_ITEM(expressions, i)
@@ -117,7 +116,7 @@ cdef inline object item_at(object values, Py_ssize_t position):
 
 @cython.final
 cdef class ColumnValue(RowExpression):
-    """What stands at `position`."""
+    """The row's value at `position`."""
 
     def __init__(self, Py_ssize_t position):
         self.position = position
@@ -178,34 +177,34 @@ cdef class ParameterResult(RowExpression):
         self.context, self.expression = context, expression
 
     cdef object value(self, object row):
-        cdef dict kept = self.context.kept
-        cdef PyObject *found = PyDict_GetItemWithError(kept, self)
-        if found != NULL:
-            return <object> found
-        made = kept[self] = self.expression.value(row)
-        return made
+        cdef dict cache = self.context.kept
+        cdef PyObject *cached = PyDict_GetItemWithError(cache, self)
+        if cached != NULL:
+            return <object> cached
+        result = cache[self] = self.expression.value(row)
+        return result
 
 
 cdef struct ParameterRule:
     PyObject *value_class            # exactly this one; NULL: any
     bint is_free
     int bits
-    int zone                         # 1: a moment has one; 0: it has none; -1: nobody asks
+    int zone                         # 1: a timestamp must have a time zone; 0: it must not; -1: not checked
 
 @cython.final
 cdef class ParameterTypes:
-    """Whether parameters are those that a statement was bound with. `rules`: of each (class, None for any; is it free
-    to be None or a whole number of another size; bits, 32 or 64, of a whole number that is not; whether a moment has a
-    time zone, None if it does not matter)."""
+    """Tests whether parameters have the types that a statement was bound with. `rules` has a tuple for each: its class
+    (None: any); whether it may be None or an integer of another width; the width otherwise required of an integer, 32
+    or 64; whether a timestamp must have a time zone (None: not checked)."""
 
-    cdef list kept
+    cdef list value_classes
     cdef Py_ssize_t count
     cdef ParameterRule *rules
 
     def __cinit__(self, rules):
         cdef Py_ssize_t i
-        self.kept = [rule[0] for rule in rules]
-        self.count = len(self.kept)
+        self.value_classes = [rule[0] for rule in rules]
+        self.count = len(self.value_classes)
         self.rules = <ParameterRule *> calloc(self.count + 1, sizeof(ParameterRule))
         if self.rules == NULL:
             raise MemoryError()
@@ -221,7 +220,7 @@ cdef class ParameterTypes:
         return self.fits(parameters)
 
     def all(self, rows):
-        """Whether that is so of each row of parameters."""
+        """Whether every row of parameters has these types."""
         for parameters in rows:
             if not self.fits(parameters):
                 return False
@@ -297,8 +296,8 @@ cdef class FunctionValue(RowExpression):
 
 @cython.final
 cdef class Arithmetic(RowExpression):
-    """+, -, * or / of two floats, or these and % of two whole numbers with a result of so many `bits`. What is not
-    plain, such as an overflow, is for `function`."""
+    """+, -, * or / of two floats, or these and % of two integers whose result fits `bits`. All other cases, such as
+    an overflow, go to `function`."""
 
     cdef object function
     cdef int operator                # the character
@@ -315,8 +314,8 @@ cdef class Arithmetic(RowExpression):
     cdef object value(self, object row):
         cdef object left = self.left.value(row), right = self.right.value(row)
         cdef double real
-        cdef long long first, second, whole
-        cdef int overflow = 0, other = 0
+        cdef long long first, second, integer
+        cdef int overflow = 0, right_overflow = 0
         if left is None or right is None:
             return None
         if type(left) is float and type(right) is float:
@@ -330,24 +329,25 @@ cdef class Arithmetic(RowExpression):
                 real = <double> left / <double> right
             else:
                 real = 0
-            if isfinite(real) and (real != 0 or self.operator == PLUS or self.operator == MINUS):      # too small
+            # A product or quotient of 0 may be an underflow.
+            if isfinite(real) and (real != 0 or self.operator == PLUS or self.operator == MINUS):
                 return real
         elif type(left) is int and type(right) is int:
             first = PyLong_AsLongLongAndOverflow(left, &overflow)
-            second = PyLong_AsLongLongAndOverflow(right, &other)
-            if not overflow and not other:
+            second = PyLong_AsLongLongAndOverflow(right, &right_overflow)
+            if not overflow and not right_overflow:
                 if self.operator == PLUS:
-                    overflow = add_overflows(first, second, &whole)
+                    overflow = add_overflows(first, second, &integer)
                 elif self.operator == MINUS:
-                    overflow = subtract_overflows(first, second, &whole)
+                    overflow = subtract_overflows(first, second, &integer)
                 elif self.operator == TIMES:
-                    overflow = multiply_overflows(first, second, &whole)
+                    overflow = multiply_overflows(first, second, &integer)
                 elif second == 0 or second == -1:
                     overflow = True
                 else:                                        # towards zero, as C does it
-                    whole = first // second if self.operator == DIVIDED else first % second
-                if not overflow and whole >> (self.bits - 1) == (0 if whole >= 0 else -1):
-                    return whole
+                    integer = first // second if self.operator == DIVIDED else first % second
+                if not overflow and integer >> (self.bits - 1) == (0 if integer >= 0 else -1):
+                    return integer
         return self.function(left, right)
 
 
@@ -384,7 +384,7 @@ cdef class FloatComparison(RowExpression):
         if left is None or right is None:
             return None
         first, second = left, right
-        if first != first or second != second:               # now the one that is NaN is 1, the other 0
+        if first != first or second != second:               # NaN compares as 1, any other value as 0
             first, second = first != first, second != second
         if self.operator == Py_EQ:
             return first == second
@@ -397,11 +397,11 @@ cdef class FloatComparison(RowExpression):
         return first > second if self.operator == Py_GT else first >= second
 
 
-# -------------------------------------------------------------------- three values
+# -------------------------------------------------------------------- three-valued logic
 
 @cython.final
 cdef class Connective(RowExpression):
-    """`and` of its arguments; `or`, where True decides."""
+    """AND of its arguments if `decisive` is False, OR if it is True."""
 
     cdef tuple arguments
     cdef bint decisive
@@ -476,7 +476,7 @@ cdef class SetMembership(RowExpression):
 
     cdef RowExpression argument
     cdef frozenset members
-    cdef object otherwise            # False, or NULL when that is among them
+    cdef object otherwise            # False, or NULL if the items include NULL
 
     def __init__(self, argument, items):
         self.argument = expression_of(argument)
@@ -529,14 +529,14 @@ cdef class BetweenTest(RowExpression):
         self.not_less, self.not_more = not_less, not_more
 
     cdef object value(self, object row):
-        cdef object given = self.argument.value(row), low = self.low.value(row), high = self.high.value(row)
+        cdef object argument = self.argument.value(row), low = self.low.value(row), high = self.high.value(row)
         cdef object above, below
-        if given is None:
+        if argument is None:
             return None
-        above = None if low is None else self.not_less(given, low)
+        above = None if low is None else self.not_less(argument, low)
         if above is False:
             return False
-        below = None if high is None else self.not_more(given, high)
+        below = None if high is None else self.not_more(argument, high)
         return False if below is False else None if above is None or below is None else True
 
 

@@ -1,17 +1,17 @@
-"""The row executor's operators: a query as a tree of small machines that hand rows to each other in one frame.
+"""The row executor's operators: a query as a tree of iterators that pass rows to each other in one frame.
 
-    frame   [ c.id | c.name | o.id | o.total | i.product ]         a place for each column of the whole statement
+    frame   [ c.id | c.name | o.id | o.total | i.product ]         a slot for each column of the whole statement
 
-    Sort                              a row that an operator gives is what stands in the frame when next() gives 1;
+    Sort                              an operator's row is in the frame when its next() returns 1;
       NestedLoop                      nothing is copied from operator to operator
         PointRead  customer           c.id, c.name
         NestedLoop
           RangeRead  orders           o.id, o.total        its key is computed from c.id, which is in the frame
           RangeRead  items            i.product
 
-So a join is a loop in which the inner side is started anew for each row of the outer one and finds its key in the
-frame, and a correlated subquery is the same inside of an expression. Only what must keep rows (Sort, HashJoin) copies
-them, as tuples of the columns that are still needed.
+So a join is a loop in which the inner side is restarted for each row of the outer one and finds its key in the
+frame, and a correlated subquery is the same inside of an expression. Only operators that keep rows (Sort, HashJoin)
+copy them, as tuples of the columns that are still needed.
 
 core/query/rows/executor.py builds the tree. An operator has the state of one run, so a tree is for one run at a time.
 Operators that read tables are in row_reads.pyx, those that keep rows in row_collectors.pyx.
@@ -41,7 +41,7 @@ cdef inline int checked(int status) except -1:
 
 
 class TooManyRows(Exception):
-    """A run has read more rows than it may: another executor is to take over."""
+    """A run has exceeded its read limit; another executor must take over."""
 
 
 # -------------------------------------------------------------------- rows in the frame
@@ -58,7 +58,7 @@ cdef tuple pick(list frame, tuple positions):
 
 
 cdef int fill(list frame, Py_ssize_t base, tuple row) except -1:
-    """Puts a row's values from `base` on."""
+    """Copies a row's values into the frame, starting at `base`."""
     cdef Py_ssize_t i
     cdef object value
     for i in range(PyTuple_GET_SIZE(row)):
@@ -86,7 +86,7 @@ cdef bint passes(tuple tests, list frame) except -1:
 
 
 cdef list values_of(tuple expressions, list frame):
-    """Their values; None when one is NULL."""
+    """The values of the expressions; None if one is NULL."""
     cdef list values = []
     cdef Py_ssize_t i
     cdef object value
@@ -99,7 +99,7 @@ cdef list values_of(tuple expressions, list frame):
 
 
 cdef object as_key(object value):
-    """Lists and dictionaries of sort keys as something a set takes."""
+    """A hashable form of a sort key: lists become tuples."""
     if type(value) is list or type(value) is tuple:
         return tuple([as_key(item) for item in value])
     return value
@@ -107,24 +107,24 @@ cdef object as_key(object value):
 
 cdef int pull(Operator operator, Execution execution) except -1:
     """operator.next(), measured in a profiled run."""
-    cdef uint64_t began
-    cdef int found
+    cdef uint64_t start_ns
+    cdef int has_row
     if not execution.is_profiled:
         return operator.next(execution)
-    began = monotonic_ns()
-    found = operator.next(execution)
-    operator.seconds += (monotonic_ns() - began) * 1e-9
-    operator.rows += found
-    return found
+    start_ns = monotonic_ns()
+    has_row = operator.next(execution)
+    operator.seconds += (monotonic_ns() - start_ns) * 1e-9
+    operator.rows += has_row
+    return has_row
 
 
 cdef int start(Operator operator, Execution execution) except -1:
-    cdef uint64_t began
+    cdef uint64_t start_ns
     if not execution.is_profiled:
         return operator.start(execution)
-    began = monotonic_ns()
+    start_ns = monotonic_ns()
     operator.start(execution)
-    operator.seconds += (monotonic_ns() - began) * 1e-9
+    operator.seconds += (monotonic_ns() - start_ns) * 1e-9
     operator.loops += 1
     return 0
 
@@ -140,13 +140,13 @@ cdef class Execution:
 
     cdef int count_row(self) except -1:
         self.read_count += 1
-        if self.read_count < self.next_stop:
+        if self.read_count < self.next_check:
             return 0
         if self.read_count > self.read_limit:
             raise TooManyRows
         if self.check is not None:
             self.check()
-        self.next_stop = min(self.read_count + CHECK_ROWS, self.read_limit + 1)
+        self.next_check = min(self.read_count + CHECK_ROWS, self.read_limit + 1)
         return 0
 
 
@@ -167,16 +167,16 @@ cdef class RowProgram:
         self.outputs, self.subqueries = tuple(outputs), tuple(subqueries)
         for position in self.outputs:
             if not 0 <= position < width:
-                raise ValueError(f"no place in a frame of {width}: {position}")
+                raise ValueError(f"position {position} is outside a frame of width {width}")
 
     def run(self, TransactionCore core, parameters, bytes version=None, read_limit=None, check=None,
             bint is_profiled=False):
         cdef Execution execution = Execution.__new__(Execution)
         cdef SubqueryRows subquery
-        cdef list found = []
+        cdef list rows = []
         execution.engine, execution.core, execution.check = self.engine, core, check
         execution.read_limit = <uint64_t> -2 if read_limit is None else read_limit
-        execution.next_stop = min(<uint64_t> CHECK_ROWS, execution.read_limit + 1)
+        execution.next_check = min(<uint64_t> CHECK_ROWS, execution.read_limit + 1)
         execution.is_profiled = is_profiled
         execution.frame = [None] * self.width
         if not open_execution(execution, version):
@@ -187,8 +187,8 @@ cdef class RowProgram:
                 subquery.begin(execution)
             start(self.root, execution)
             while pull(self.root, execution):
-                found.append(pick(execution.frame, self.outputs))
-            return found
+                rows.append(pick(execution.frame, self.outputs))
+            return rows
         finally:
             self.read_count = execution.read_count
             self.context.parameters = ()
@@ -204,9 +204,9 @@ cdef class RowProgram:
 
 
 cdef bint open_execution(Execution execution, bytes version) except -1:
-    """Whether there is a snapshot to read at; False: the catalog there is not that of `version`."""
+    """Opens the run's snapshot. False: its catalog's version differs from `version`."""
     cdef Engine engine = execution.engine
-    cdef bint is_known = True
+    cdef bint is_up_to_date = True
     if execution.core is not None:
         execution.core.require_open()
         execution.snapshot = execution.core.snapshot_ts
@@ -216,16 +216,16 @@ cdef bint open_execution(Execution execution, bytes version) except -1:
     if version is None:
         return True
     try:
-        is_known = False
-        is_known = is_current(engine, execution.snapshot, version)
+        is_up_to_date = False
+        is_up_to_date = is_current(engine, execution.snapshot, version)
     finally:
-        if not is_known:
+        if not is_up_to_date:
             engine.close_snapshot(execution.snapshot)
-    return is_known
+    return is_up_to_date
 
 
 cdef class Operator:
-    """Gives rows, one after the other. `loops`, `rows` and `seconds` (with those of its inputs) add up over the
+    """Produces rows one at a time. `loops`, `rows` and `seconds` (which includes its inputs' time) add up over the
     profiled runs."""
 
     cdef int start(self, Execution execution) except -1:
@@ -241,18 +241,18 @@ cdef class Operator:
         return 0
 
 
-# -------------------------------------------------------------------- rows that are written out
+# -------------------------------------------------------------------- rows that are not in tables
 
 @cython.final
 cdef class ValuesRows(Operator):
     """Rows of expressions, at `base` of the frame."""
 
-    cdef list rows_given
+    cdef list row_list
     cdef Py_ssize_t base
     cdef Py_ssize_t row_next
 
     def __init__(self, rows, Py_ssize_t base):
-        self.rows_given, self.base = [tuple(row) for row in rows], base
+        self.row_list, self.base = [tuple(row) for row in rows], base
 
     cdef int start(self, Execution execution) except -1:
         self.row_next = 0
@@ -260,44 +260,44 @@ cdef class ValuesRows(Operator):
 
     cdef int next(self, Execution execution) except -1:
         cdef RowExpression expression
-        cdef Py_ssize_t at = self.base
-        if self.row_next == len(self.rows_given):
+        cdef Py_ssize_t position = self.base
+        if self.row_next == len(self.row_list):
             return 0
-        for expression in self.rows_given[self.row_next]:
-            execution.frame[at] = expression.value(execution.frame)
-            at += 1
+        for expression in self.row_list[self.row_next]:
+            execution.frame[position] = expression.value(execution.frame)
+            position += 1
         self.row_next += 1
         return 1
 
 
 @cython.final
 cdef class GivenRows(Operator):
-    """Rows that `read` gives, at `base` of the frame. It is called once in a run."""
+    """The rows that `read` returns, at `base` of the frame. It is called once per run."""
 
     cdef object read
     cdef Py_ssize_t base
-    cdef list rows_given             # None: not read yet
+    cdef list row_list               # None: not read yet
     cdef Py_ssize_t row_next
 
     def __init__(self, read, Py_ssize_t base):
         self.read, self.base = read, base
 
     cdef int start(self, Execution execution) except -1:
-        if self.rows_given is None:
-            self.rows_given = self.read()
+        if self.row_list is None:
+            self.row_list = self.read()
         self.row_next = 0
         return 0
 
     cdef int next(self, Execution execution) except -1:
-        if self.row_next == len(self.rows_given):
+        if self.row_next == len(self.row_list):
             return 0
         execution.count_row()
-        fill(execution.frame, self.base, <tuple> self.rows_given[self.row_next])
+        fill(execution.frame, self.base, <tuple> self.row_list[self.row_next])
         self.row_next += 1
         return 1
 
     cdef int finish(self) except -1:
-        self.rows_given = None
+        self.row_list = None
         return 0
 
 
@@ -306,21 +306,21 @@ cdef object NO_MORE = object()
 
 @cython.final
 cdef class FunctionRows(Operator):
-    """Rows of an iterable that `call` gives for the frame, at `base` of it, as they are asked for."""
+    """The rows of the iterable call(frame), at `base` of the frame, fetched lazily."""
 
     cdef object call
     cdef Py_ssize_t base
-    cdef object waiting
+    cdef object pending
 
     def __init__(self, call, Py_ssize_t base):
         self.call, self.base = call, base
 
     cdef int start(self, Execution execution) except -1:
-        self.waiting = iter(self.call(execution.frame))
+        self.pending = iter(self.call(execution.frame))
         return 0
 
     cdef int next(self, Execution execution) except -1:
-        cdef object row = next(self.waiting, NO_MORE)
+        cdef object row = next(self.pending, NO_MORE)
         if row is NO_MORE:
             return 0
         execution.count_row()
@@ -328,42 +328,42 @@ cdef class FunctionRows(Operator):
         return 1
 
     cdef int finish(self) except -1:
-        self.waiting = None
+        self.pending = None
         return 0
 
 
 @cython.final
 cdef class EachValue(Operator):
-    """The different values of some expressions, or with `is_array` the elements of one, NULL left out, each at
-    `position` of the frame. `key`: (value) -> what tells different ones apart, None for itself."""
+    """The distinct non-NULL values of some expressions, or with `is_array` of the elements of one, each at `position`
+    of the frame. `key` maps a value to what is compared; None: the value itself."""
 
     cdef tuple expressions
     cdef Py_ssize_t position
     cdef object key
     cdef bint is_array
-    cdef list waiting
+    cdef list pending
 
     def __init__(self, expressions, Py_ssize_t position, key, bint is_array):
         self.expressions, self.position, self.key, self.is_array = tuple(expressions), position, key, is_array
 
     cdef int start(self, Execution execution) except -1:
         cdef RowExpression expression
-        cdef dict found = {}
-        cdef object given
+        cdef dict distinct = {}
+        cdef object value
         values = [expression.value(execution.frame) for expression in self.expressions]
         if self.is_array:
             values = values[0] or []
-        for given in values:
-            if given is not None:
-                found.setdefault(given if self.key is None else as_key(self.key(given)), given)
-        self.waiting = list(found.values())
-        self.waiting.reverse()
+        for value in values:
+            if value is not None:
+                distinct.setdefault(value if self.key is None else as_key(self.key(value)), value)
+        self.pending = list(distinct.values())
+        self.pending.reverse()
         return 0
 
     cdef int next(self, Execution execution) except -1:
-        if not self.waiting:
+        if not self.pending:
             return 0
-        execution.frame[self.position] = self.waiting.pop()
+        execution.frame[self.position] = self.pending.pop()
         return 1
 
 
@@ -394,8 +394,8 @@ cdef class FilterRows(Operator):
 
 @cython.final
 cdef class ComputeRows(Operator):
-    """Adds the values of expressions: `items` are (position in the frame, expression). `is_volatile`: they are to be
-    computed of each row, whoever wants it."""
+    """Adds the values of expressions: `items` are (position in the frame, expression). `is_volatile`: they must be
+    computed for skipped rows, too."""
 
     cdef Operator source
     cdef bint is_volatile
@@ -429,8 +429,8 @@ cdef class ComputeRows(Operator):
 
 @cython.final
 cdef class LimitRows(Operator):
-    """Rows after the first `offset`, at most `count`; None: none is skipped, all are given. `number`: (value, is it the
-    count) -> the number it stands for, None for NULL."""
+    """Skips `offset` rows, then produces at most `count`; either may be None. number(value, is_count) converts their
+    values to an int, or to None for NULL."""
 
     cdef Operator source
     cdef RowExpression count
@@ -443,14 +443,14 @@ cdef class LimitRows(Operator):
         self.source, self.count, self.offset, self.number = source, count, offset, number
 
     cdef int start(self, Execution execution) except -1:
-        cdef object given
+        cdef object number
         self.remaining, self.skipped = -1, 0
         if self.offset is not None:
-            given = self.number(self.offset.value(execution.frame), False)
-            self.skipped = 0 if given is None else given
+            number = self.number(self.offset.value(execution.frame), False)
+            self.skipped = 0 if number is None else number
         if self.count is not None:
-            given = self.number(self.count.value(execution.frame), True)
-            self.remaining = -1 if given is None else given
+            number = self.number(self.count.value(execution.frame), True)
+            self.remaining = -1 if number is None else number
         start(self.source, execution)
         if self.skipped and self.remaining:
             self.skipped -= self.source.skip(execution, self.skipped)
@@ -486,7 +486,7 @@ cdef enum JoinMode:
 
 @cython.final
 cdef class NestedLoop(Operator):
-    """For each row of `left` the rows of `right`, started anew, for which all tests are true. `nulls`: positions of the
+    """For each row of `left` the rows of `right`, restarted, for which all tests are true. `nulls`: positions of the
     right columns."""
 
     cdef Operator left
@@ -494,23 +494,23 @@ cdef class NestedLoop(Operator):
     cdef int mode
     cdef tuple tests
     cdef tuple nulls
-    cdef bint is_inside
+    cdef bint has_left_row
     cdef bint is_matched
 
     def __init__(self, Operator left not None, Operator right not None, int mode, tests, nulls):
         self.left, self.right, self.mode, self.tests, self.nulls = left, right, mode, tuple(tests), tuple(nulls)
 
     cdef int start(self, Execution execution) except -1:
-        self.is_inside = False
+        self.has_left_row = False
         return start(self.left, execution)
 
     cdef int next(self, Execution execution) except -1:
         while True:
-            if not self.is_inside:
+            if not self.has_left_row:
                 if pull(self.left, execution) == 0:
                     return 0
                 start(self.right, execution)
-                self.is_inside, self.is_matched = True, False
+                self.has_left_row, self.is_matched = True, False
             while pull(self.right, execution):
                 if not passes(self.tests, execution.frame):
                     continue
@@ -518,7 +518,7 @@ cdef class NestedLoop(Operator):
                 if self.mode == MODE_INNER or self.mode == MODE_LEFT:
                     return 1
                 break
-            self.is_inside = False
+            self.has_left_row = False
             if self.mode == MODE_SEMI and self.is_matched:
                 return 1
             if not self.is_matched and (self.mode == MODE_LEFT or self.mode == MODE_ANTI):
@@ -537,38 +537,38 @@ cdef class NestedLoop(Operator):
 # -------------------------------------------------------------------- inside expressions
 
 cdef class SubqueryRows:
-    """The rows of a subquery for the row in the frame: call it with that. `limit`: no more are asked for (0: all).
-    Not correlated: they are the same in the whole run."""
+    """A callable that returns the rows of a subquery for the row in the frame, at most `limit` (0: all). The rows of an
+    uncorrelated subquery are cached for the whole run."""
 
     cdef Operator root
     cdef tuple outputs
     cdef Py_ssize_t limit
     cdef bint is_correlated
     cdef Execution execution
-    cdef list kept
+    cdef list cached_rows
 
     def __init__(self, Operator root not None, outputs, Py_ssize_t limit, bint is_correlated):
         self.root, self.outputs, self.limit, self.is_correlated = root, tuple(outputs), limit, is_correlated
 
     cdef int begin(self, Execution execution) except -1:
-        self.execution, self.kept = execution, None
+        self.execution, self.cached_rows = execution, None
         return 0
 
     cdef int end(self) except -1:
-        self.execution = self.kept = None
+        self.execution = self.cached_rows = None
         return self.root.finish()
 
     def __call__(self, row):
         cdef Execution execution = self.execution
-        cdef list found
-        if self.kept is not None:
-            return self.kept
-        found = []
+        cdef list rows
+        if self.cached_rows is not None:
+            return self.cached_rows
+        rows = []
         start(self.root, execution)
         while pull(self.root, execution):
-            found.append(pick(execution.frame, self.outputs))
-            if len(found) == self.limit:
+            rows.append(pick(execution.frame, self.outputs))
+            if len(rows) == self.limit:
                 break
         if not self.is_correlated:
-            self.kept = found
-        return found
+            self.cached_rows = rows
+        return rows

@@ -20,7 +20,7 @@ cdef enum RowSource:                 # where a value of a row is taken from
     ROW_FROM_KEY = 0
     ROW_FROM_RECORD = 1
     ROW_FROM_ROW_KEY = 2             # the encoded primary key itself
-    ROW_FROM_NOTHING = 3             # None: nobody asks for it
+    ROW_FROM_NOTHING = 3             # None: the value is not needed
     ROW_FROM_WHOLE_RECORD = 4        # the record itself
 
 cdef struct RowOutput:
@@ -30,15 +30,15 @@ cdef struct RowOutput:
 # The value of an internal key as of `snapshot`, appended to `out` (NULL: only whether it is there): 1, or 0.
 cdef int read_committed(Engine engine, const char *key, size_t key_size, uint64_t hash_value, uint64_t snapshot,
                         Buffer *out) except -1
-# The same as an open transaction sees it. Its commit validates the answer where all its reads are, or `is_validated`.
+# The same as an open transaction sees it. The commit validates it if reads are tracked or `is_validated`.
 cdef int read_own(TransactionCore core, const char *key, size_t key_size, bint is_validated, Buffer *out) except -1
 
-# The commit of the transaction validates that this internal key is as it was.
+# Adds an internal key to the read set, so that the commit validates it.
 cdef int remember(TransactionCore core, const char *key, size_t key_size, uint64_t hash_value) except -1
 # Whether the catalog of the snapshot has this version row.
 cdef bint is_current(Engine engine, uint64_t snapshot, bytes version) except -1
 
-# Where the values of a tuple are, or of a list that keeps its length.
+# The item array of a tuple, or of a list that is not resized.
 cdef extern from "Python.h":
     PyObject **items_of "PySequence_Fast_ITEMS" (object sequence) noexcept
 
@@ -50,25 +50,25 @@ cdef class RowReader:
     cdef RecordCodec records
     cdef uint32_t count
     cdef RowOutput *outputs          # [count]
-    cdef uint32_t key_depth          # key values up to the last that is asked for
-    cdef bint has_number             # of the key only the output `number_output` comes, which is a whole number
+    cdef uint32_t key_depth          # key columns to decode: up to the last that is an output
+    cdef bint has_number             # the only output from the key is an integer, at `number_output`
     cdef uint32_t number_output
     cdef bint reads_record
-    cdef bint has_bytes              # of the row key or the whole record
-    cdef tuple defaults              # [count]: of fields the record was written without
-    cdef tuple restores              # [count]: what makes a value out of its key again, a FieldPath, or None
+    cdef bint has_bytes              # an output is the row key or the whole record
+    cdef tuple defaults              # [count]: for fields that the record was written without
+    cdef tuple restores              # [count]: a function from the key's form to the value, a FieldPath, or None
     cdef int open(self, TransactionCore core, bytes version, uint64_t *snapshot) except -1
     cdef int close(self, TransactionCore core, uint64_t snapshot) except -1
     cdef int read(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size, Buffer *out) except -1
     cdef tuple point(self, TransactionCore core, uint64_t snapshot, object values)
     cdef tuple point_at(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size)
-    # point_at(), with the values put in the place of objects that are at `out`.
+    # Like point_at(), but the values replace the objects at `out`.
     cdef int point_to(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size,
                       PyObject **out) except -1
     cdef tuple decode(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size)
     cdef int decode_to(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size,
                        PyObject **out) except -1
-    # The same in two steps: the values, and what is only taken of rows that are wanted: row key and whole record.
+    # decode_to() in two steps, so that row key and whole record are copied only for rows that pass a filter.
     cdef int decode_values(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size,
                            PyObject **out) except -1
     cdef int add_bytes(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size,
@@ -78,26 +78,26 @@ cdef class RowReader:
     cdef int decode_number(self, const char *p, size_t size, PyObject **out) except -1
     cdef int decode_key(self, const char *p, size_t size, PyObject **out) except -1
 
-cdef class _Rows:                    # the rows of a range on their way
+cdef class _Rows:                    # iterates over the rows of a range
     cdef Scan scan
     cdef TransactionScan tracked     # None outside of a transaction
-    cdef bytes last                  # key of the last row of a bufferful, where reads are tracked
+    cdef bytes last                  # key of the last row of a batch, if reads are tracked
     cdef int begin(self, Engine engine, TransactionCore core, uint64_t snapshot, object start, object stop,
                    object limit, bint reverse) except -1
     # The next row, borrowed until the next call; NULL at the end.
     cdef Row *next(self) except? NULL
-    # Leaves out so many rows at most, before the first is taken: how many there were.
+    # Skips up to `count` rows before the first call of next(), and returns how many.
     cdef int64_t skip(self, uint64_t count) except -1
-    # What was read counts as read: after the last row; or when no more are wanted.
+    # These add the consumed range to the read set: end() after the last row, leave() when the caller stops early.
     cdef int end(self) except -1
     cdef int leave(self) except -1
 
 cdef class _RowKeys:                 # whole keys of rows, taken from entries of an index, a group at a time
     cdef Buffer bytes
-    cdef size_t ends[GROUP_ROWS + 1] # key i stands between ends[i] and ends[i + 1]
+    cdef size_t ends[GROUP_ROWS + 1] # key i lies between ends[i] and ends[i + 1]
     cdef uint32_t count
     cdef Buffer scratch
     cdef Buffer spare
     cdef uint32_t gather(self, _Rows rows, bytes prefix, KeyCodec index) except? 0
-    # The memory of the whole group is asked for before the first key is looked at.
+    # Prefetches the memory for the whole group before the first lookup.
     cdef void prefetch(self, Engine engine) noexcept

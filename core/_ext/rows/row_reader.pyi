@@ -16,28 +16,30 @@ FROM_WHOLE_RECORD: Final[int]
 STALE: Final[Any]
 
 class RowReader:
-    """Reads some values of the rows of one table. `prefix`: of its keys. `outputs`: (source, position, default,
-    restore) of each value: FROM_KEY or FROM_RECORD, at `position` of its codec, or FROM_ROW_KEY, the encoded primary
-    key, FROM_WHOLE_RECORD, the record itself, or FROM_NOTHING, None; `default` where the record was written without it;
-    `restore`, or None, makes the value out of what the key holds. With a FieldPath as `restore` the value is a field of
-    the document that stands there; FieldMismatch.
+    """Reads some values of the rows of one table. `prefix`: of its keys. `outputs` has a tuple for each value:
 
-    `core`: an open transaction, which counts what it reads as read. None: as of the newest commit; then `version` may
-    be the catalog's version row the caller knows, and STALE is the answer when it is another. Rows that have expired
-    are not left out. Errors of values as KeyCodec.encode; CorruptionError."""
+    source     FROM_KEY or FROM_RECORD; FROM_ROW_KEY: the encoded primary key; FROM_WHOLE_RECORD; FROM_NOTHING: None
+    position   in the codec of the key or record
+    default    the value if the record was written without this field
+    restore    None; a function from the form in the key to the value; or a FieldPath, which selects a field of the
+               document stored there and may raise FieldMismatch
+
+    `core`: an open transaction, which tracks the reads. If it is None, the newest commit is read, and the result is
+    STALE if `version` is set and differs from the catalog's version row. Rows that have expired are not filtered
+    out. Errors of values as KeyCodec.encode; CorruptionError."""
 
     def __new__(cls, engine: Engine, prefix: bytes, keys: KeyCodec, records: RecordCodec,
                 outputs: Sequence[tuple[int, int, object, Callable[[Any], Any] | FieldPath | None]]) -> Self: ...
     def get(self, core: TransactionCore | None, values: Sequence[object], version: bytes | None = None) -> Any:
-        """A list of the row whose key has `values`, a list or tuple, or of none; STALE."""
+        """A list with the row whose key has `values` (a list or tuple), an empty list, or STALE."""
     def pair(self, other: RowReader, links: tuple[int, ...], picks: tuple[int, ...], core: TransactionCore | None,
              values: Sequence[object], version: bytes | None = None) -> Any:
-        """A list of one row or none: values of the row as in get() and of the row of `other` whose key the first row
-        has at `links`. `picks` says which of both, one behind the other. STALE."""
+        """Like get(), but joins the row with the row of `other` whose key it has at the positions `links`. `picks`:
+        the positions to return, counted over both rows concatenated."""
     def range(self, core: TransactionCore | None, start: bytes, stop: bytes, limit: int | None = None,
               reverse: bool = False, version: bytes | None = None) -> Any:
-        """The rows with start <= key < stop in key order, or backwards; at most `limit`. STALE."""
+        """The rows with start <= key < stop in key order, or backwards; at most `limit`. Or STALE."""
     def through(self, core: TransactionCore | None, index: KeyCodec, start: bytes, stop: bytes,
                 limit: int | None = None, reverse: bool = False, version: bytes | None = None) -> Any:
         """The rows to which the entries with start <= key < stop of an index with these columns lead, in the order of
-        the entries; at most `limit`. STALE. CorruptionError: a row is not there."""
+        the entries; at most `limit`. Or STALE. CorruptionError: a row is not there."""

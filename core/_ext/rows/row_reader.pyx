@@ -1,17 +1,17 @@
 """Rows read one at a time: from values of a key to a tuple of values in one call.
 
     get        values of a key -> key -> own write, or the version at the snapshot -> row
-    pair       the same, then the row of another table whose key stands in the first
+    pair       the same, then the row of another table whose key is in the first row
     range      rows between two keys, in their order
     through    entries of an index between two keys -> row keys -> rows
 
 Inside a transaction (`core`) a read sees its snapshot and its own writes, and is remembered for the commit as by
-TransactionKeySpace. Without one it has a snapshot of its own, the newest, and may be told which catalog its caller
-knows: when that is not the catalog of the snapshot, the answer is STALE, and the caller has to plan again. So a read
-by itself needs no transaction and yet never goes by a definition that is no more.
+TransactionKeySpace. Without one it takes the newest snapshot, and the caller may pass the catalog version that it
+planned with. If the snapshot has another version, the result is STALE and the caller must plan again. So a single read
+needs no transaction, yet never uses an outdated definition.
 
 Bytes are copied out of the engine and decoded outside of the read guard: a Python object made inside could start the
-garbage collector, and with it the end of a database, which waits for all readers.
+garbage collector, which could close a database, and closing waits for all readers.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.object cimport PyObject
@@ -62,18 +62,18 @@ cdef inline int checked(int status) except -1:
     return raise_status(status) if status < 0 else 0
 
 
-cdef inline void put(PyObject **place, object value) noexcept:
-    """In the place of what is there, if anything is."""
-    cdef PyObject *before = place[0]
+cdef inline void put(PyObject **slot, object value) noexcept:
+    """Stores `value` in the slot, and releases the old one if there is any."""
+    cdef PyObject *old = slot[0]
     Py_INCREF(value)
-    place[0] = <PyObject *> value
-    Py_XDECREF(before)
+    slot[0] = <PyObject *> value
+    Py_XDECREF(old)
 
 
 # -------------------------------------------------------------------- one key
 
-cdef int append_pointed(Engine engine, const char *value, size_t value_size, Buffer *out) noexcept nogil:
-    """The value in the value log; called where its file cannot go away."""
+cdef int append_large_value(Engine engine, const char *value, size_t value_size, Buffer *out) noexcept nogil:
+    """Appends the value that a pointer refers to. The caller makes sure that its file is not removed meanwhile."""
     cdef ValuePointer pointer
     cdef int status
     if value_size != sizeof(ValuePointer):
@@ -97,8 +97,8 @@ cdef inline uint32_t partition_for(Engine engine, const char *key, size_t key_si
 
 cdef int read_once(Engine engine, const char *key, size_t key_size, uint64_t hash_value, uint64_t snapshot,
                    bint may_block, Buffer *out) noexcept nogil:
-    """1 or 0, as read_committed; BUSY: must wait for the disk and may not."""
-    cdef VersionRef found
+    """1 or 0, as read_committed; BUSY: the read needs the disk, but `may_block` is false."""
+    cdef VersionRef version
     cdef uint32_t partition = partition_for(engine, key, key_size)
     cdef uint32_t token
     cdef int status
@@ -106,12 +106,12 @@ cdef int read_once(Engine engine, const char *key, size_t key_size, uint64_t has
     status = engine.check_usable()
     if status == 0:
         status = view_get(<View *> load_ptr(<void **> &engine.view), partition, key, key_size, hash_value, snapshot,
-                          may_block, &found)
+                          may_block, &version)
     if status == 1 and out != NULL:
-        if found.kind != KIND_POINTER:
-            status = buffer_append(out, found.value, found.value_size)
+        if version.kind != KIND_POINTER:
+            status = buffer_append(out, version.value, version.value_size)
         elif may_block:
-            status = append_pointed(engine, found.value, found.value_size, out)
+            status = append_large_value(engine, version.value, version.value_size, out)
         else:
             status = BUSY
         if status == 0:
@@ -130,19 +130,19 @@ cdef int read_committed(Engine engine, const char *key, size_t key_size, uint64_
 
 
 cdef int read_own(TransactionCore core, const char *key, size_t key_size, bint is_validated, Buffer *out) except -1:
-    cdef VersionRef found
+    cdef VersionRef version
     cdef uint64_t hash_value = key_hash(key, key_size)
-    cdef int status = write_set_get(core.writes, key, key_size, hash_value, &found)
+    cdef int status = write_set_get(core.writes, key, key_size, hash_value, &version)
     if status < 0:
         raise_status(status)
     if status == 1:
-        if found.kind == KIND_DELETE:
+        if version.kind == KIND_DELETE:
             return 0
-        if out != NULL and found.kind != KIND_POINTER:
-            checked(buffer_append(out, found.value, found.value_size))
+        if out != NULL and version.kind != KIND_POINTER:
+            checked(buffer_append(out, version.value, version.value_size))
         elif out != NULL:
             with nogil:
-                status = append_pointed(core.engine, found.value, found.value_size, out)
+                status = append_large_value(core.engine, version.value, version.value_size, out)
             checked(status)
         return 1
     core.has_read = True
@@ -178,15 +178,15 @@ cdef class RowReader:
     def __cinit__(self, Engine engine not None, bytes prefix not None, KeyCodec keys not None,
                   RecordCodec records not None, outputs):
         cdef uint32_t i
-        cdef list given = list(outputs)
+        cdef list specs = list(outputs)
         self.engine, self.keys, self.records = engine, keys, records
         self.prefix = bytes((ROWS_PREFIX,)) + prefix
-        self.count = len(given)
+        self.count = len(specs)
         self.outputs = <RowOutput *> malloc((self.count + 1) * sizeof(RowOutput))
         if self.outputs == NULL:
             raise MemoryError()
         for i in range(self.count):
-            source, position, _, _ = given[i]
+            source, position, _, _ = specs[i]
             if source == ROW_FROM_KEY and 0 <= position < keys.count:
                 self.key_depth = max(self.key_depth, position + 1)
             elif source == ROW_FROM_RECORD and 0 <= position < records.count:
@@ -194,10 +194,10 @@ cdef class RowReader:
             elif source == ROW_FROM_ROW_KEY or source == ROW_FROM_WHOLE_RECORD:
                 self.has_bytes = True
             elif source != ROW_FROM_NOTHING:
-                raise ValueError(f"no place of a value: {source}, {position}")
+                raise ValueError(f"invalid source or position of an output: {source}, {position}")
             self.outputs[i].source, self.outputs[i].position = source, position
-        self.defaults = tuple([default for _, _, default, _ in given])
-        self.restores = tuple([restore for _, _, _, restore in given])
+        self.defaults = tuple([default for _, _, default, _ in specs])
+        self.restores = tuple([restore for _, _, _, restore in specs])
         for i in range(self.count):
             if self.outputs[i].source == ROW_FROM_KEY:
                 self.has_number = self.number_output == 0 and self.key_depth == 1 and self.restores[i] is None and (
@@ -208,11 +208,11 @@ cdef class RowReader:
     def __dealloc__(self):
         free(self.outputs)
 
-    # ---- what is seen
+    # ---- snapshots
 
     cdef int open(self, TransactionCore core, bytes version, uint64_t *snapshot) except -1:
-        """1: the snapshot to read at is open; 0: it has another catalog than that of `version`."""
-        cdef bint is_known = True
+        """1: the snapshot to read at is open; 0: its catalog's version differs from `version`."""
+        cdef bint is_up_to_date = True
         if core is not None:
             core.require_open()
             snapshot[0] = core.snapshot_ts
@@ -222,12 +222,12 @@ cdef class RowReader:
         if version is None:
             return 1
         try:
-            is_known = False
-            is_known = is_current(self.engine, snapshot[0], version)
+            is_up_to_date = False
+            is_up_to_date = is_current(self.engine, snapshot[0], version)
         finally:
-            if not is_known:
+            if not is_up_to_date:
                 self.engine.close_snapshot(snapshot[0])
-        return is_known
+        return is_up_to_date
 
     cdef int close(self, TransactionCore core, uint64_t snapshot) except -1:
         if core is None:
@@ -242,7 +242,7 @@ cdef class RowReader:
     # ---- points
 
     def get(self, TransactionCore core, values, bytes version=None):
-        """A list of the row whose key has `values`, a list or tuple, or of none; STALE."""
+        """A list with the row whose key has `values` (a list or tuple), an empty list, or STALE."""
         cdef uint64_t snapshot
         cdef tuple row
         if not self.open(core, version, &snapshot):
@@ -255,8 +255,8 @@ cdef class RowReader:
 
     def pair(self, RowReader other not None, tuple links not None, tuple picks not None, TransactionCore core, values,
              bytes version=None):
-        """A list of one row or none: values of the row as in get() and of the row of `other` whose key the first row
-        has at `links`. `picks` says which of both, one behind the other. STALE."""
+        """Like get(), but joins the row with the row of `other` whose key it has at the positions `links`. `picks`:
+        the positions to return, counted over both rows concatenated."""
         cdef uint64_t snapshot
         cdef tuple row, second
         if not self.open(core, version, &snapshot):
@@ -321,12 +321,12 @@ cdef class RowReader:
     # ---- ranges
 
     def range(self, TransactionCore core, start, stop, limit=None, bint reverse=False, bytes version=None):
-        """The rows with start <= key < stop in key order, or backwards; at most `limit`. STALE."""
+        """The rows with start <= key < stop in key order, or backwards; at most `limit`. Or STALE."""
         cdef _Rows rows = _Rows.__new__(_Rows)
         cdef uint64_t snapshot
         cdef size_t skipped = PyBytes_GET_SIZE(self.prefix) - PREFIX_BYTES
         cdef Row *row
-        cdef list found = []
+        cdef list result = []
         if not self.open(core, version, &snapshot):
             return _stale
         try:
@@ -334,22 +334,22 @@ cdef class RowReader:
             while (row := rows.next()) != NULL:
                 if row.key_size < skipped:
                     checked(fail(CORRUPTION, "a key is shorter than its prefix", NULL, <uint64_t> NO_OFFSET))
-                found.append(self.decode(rows.scan.buffer + row.key_offset + skipped, row.key_size - skipped,
-                                         rows.scan.buffer + row.value_offset, row.value_size))
+                result.append(self.decode(rows.scan.buffer + row.key_offset + skipped, row.key_size - skipped,
+                                          rows.scan.buffer + row.value_offset, row.value_size))
             rows.end()
-            return found
+            return result
         finally:
             self.close(core, snapshot)
 
     def through(self, TransactionCore core, KeyCodec index not None, start, stop, limit=None, bint reverse=False,
                 bytes version=None):
         """The rows to which the entries with start <= key < stop of an index with these columns lead, in the order of
-        the entries; at most `limit`. STALE. CorruptionError: a row is not there."""
+        the entries; at most `limit`. Or STALE. CorruptionError: a row is not there."""
         cdef _Rows rows = _Rows.__new__(_Rows)
         cdef _RowKeys keys = _RowKeys.__new__(_RowKeys)
         cdef uint64_t snapshot
         cdef uint32_t i
-        cdef list found = []
+        cdef list result = []
         if not self.open(core, version, &snapshot):
             return _stale
         try:
@@ -357,10 +357,10 @@ cdef class RowReader:
             while keys.gather(rows, self.prefix, index):
                 keys.prefetch(self.engine)
                 for i in range(keys.count):
-                    found.append(self.point_at(core, snapshot, keys.bytes.data + keys.ends[i],
-                                               keys.ends[i + 1] - keys.ends[i]))
+                    result.append(self.point_at(core, snapshot, keys.bytes.data + keys.ends[i],
+                                                keys.ends[i + 1] - keys.ends[i]))
             rows.end()
-            return found
+            return result
         finally:
             self.close(core, snapshot)
 
@@ -456,7 +456,7 @@ cdef class RowReader:
         return value_to_python(kind, p, size) if restore is None else restore(value_to_python(kind, p, size))
 
     cdef object field(self, FieldPath path, const char *p, size_t size):
-        """Of a document that a record or key holds."""
+        """A field of a document that is stored in a record or key."""
         cdef char storage[KEY_STACK_BYTES]
         cdef Buffer scratch
         cdef int state
@@ -472,7 +472,7 @@ cdef class RowReader:
 
 
 cdef class _Rows:
-    """The rows of a range on their way; counts as read what was read, no more."""
+    """Iterates over the rows of a range, and adds only the part that was consumed to the read set."""
 
     cdef int begin(self, Engine engine, TransactionCore core, uint64_t snapshot, object start, object stop,
                    object limit, bint reverse) except -1:
@@ -498,14 +498,14 @@ cdef class _Rows:
         return row
 
     cdef int64_t skip(self, uint64_t count) except -1:
-        cdef int64_t passed = self.scan.skip_rows(count)
-        if passed and self.tracked is not None and self.tracked.is_tracked:
+        cdef int64_t skipped = self.scan.skip_rows(count)
+        if skipped and self.tracked is not None and self.tracked.is_tracked:
             self.last = PyBytes_FromStringAndSize(self.scan.cursor.key + PREFIX_BYTES,
                                                   self.scan.cursor.key_size - PREFIX_BYTES)
-        return passed
+        return skipped
 
     cdef int end(self) except -1:
-        """All rows were taken."""
+        """Records the read after the last row."""
         if self.tracked is not None and self.tracked.is_tracked:
             if self.scan.remaining:                         # at the end of the range, not of the limit
                 self.tracked.widen(None)
@@ -514,7 +514,7 @@ cdef class _Rows:
         return 0
 
     cdef int leave(self) except -1:
-        """No more rows are wanted: those that were taken count as read."""
+        """Records the read when the caller stops early: only the consumed rows count."""
         cdef Scan scan = self.scan
         cdef Row *row
         if self.tracked is not None and self.tracked.is_tracked:
@@ -540,7 +540,7 @@ cdef class _RowKeys:
         buffer_free(&self.spare)
 
     cdef uint32_t gather(self, _Rows rows, bytes prefix, KeyCodec index) except? 0:
-        """The keys of the next rows: how many, 0 at the end."""
+        """Collects the keys of the next rows, and returns how many; 0 at the end."""
         cdef Row *row
         cdef const char *p
         cdef const char *end
@@ -549,7 +549,7 @@ cdef class _RowKeys:
         while self.count < GROUP_ROWS and (row := rows.next()) != NULL:
             p = rows.scan.buffer + row.value_offset
             end = p + row.value_size
-            if row.value_size == 0:                         # the row key stands behind the indexed values
+            if row.value_size == 0:                         # the row key follows the indexed values
                 p = rows.scan.buffer + row.key_offset
                 end = p + row.key_size
                 p += min(<size_t> (PyBytes_GET_SIZE(prefix) - PREFIX_BYTES), <size_t> row.key_size)
@@ -563,8 +563,7 @@ cdef class _RowKeys:
         return self.count
 
     cdef void prefetch(self, Engine engine) noexcept:
-        """The memory of the whole group is asked for before the first key is looked at, so that its cache misses
-        overlap."""
+        """Prefetches the memory for the whole group before the first lookup, so that the cache misses overlap."""
         cdef uint64_t hashes[GROUP_ROWS]
         cdef uint32_t partitions[GROUP_ROWS]
         cdef const char *key

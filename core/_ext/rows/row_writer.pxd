@@ -14,18 +14,18 @@ cdef enum:
     WORK_STACK_BYTES = 1024
     ENDS_STACK_BYTES = 128
 
-cdef struct ColumnRule:              # what a column takes as it is, without a conversion
+cdef struct ColumnRule:              # the values that a column accepts without a conversion
     PyObject *value_class            # exactly this class; NULL: no value but NULL
     bint is_nullable
-    int64_t limit                    # of an int the largest, of a str its characters at most; -1: any
+    int64_t limit                    # the largest int, or the maximum length of a str; -1: no limit
 
-cdef struct Work:                    # what one call needs, for all its rows
+cdef struct Work:                    # buffers that one call reuses for all its rows
     RowValues now
-    RowValues before                 # of a row that changes or goes
-    Buffer key                       # whole
+    RowValues before                 # the old values of an updated or deleted row
+    Buffer key                       # with its prefix
     Buffer record
-    Buffer old                       # the record that was there
-    Entries entries                  # in indexes over columns; of an update, of those alone that it touches
+    Buffer old                       # the old record
+    Entries entries                  # in indexes over columns; for an update, only in those that it affects
     Entries replaced
     char key_storage[WORK_STACK_BYTES]
     char record_storage[WORK_STACK_BYTES]
@@ -35,21 +35,21 @@ cdef struct Work:                    # what one call needs, for all its rows
 cdef class RowWriter:
     # constant after construction
     cdef RowFormat format
-    cdef list kept                   # objects that the rules point to
+    cdef list value_classes          # keeps alive the classes that the rules point to
     cdef ColumnRule *columns         # [format.count]
     cdef tuple indexes               # ColumnIndex of each
-    cdef list documents              # DocumentIndex of those over the documents of a collection
+    cdef list documents              # a DocumentIndex for each index of a collection
     cdef bint reads_key              # an index has a column of the key
-    cdef bint has_number_key         # the key is one whole number
+    cdef bint has_number_key         # the key is one integer
     cdef int begin(self, Work *work) except -1
     cdef void end(self, Work *work) noexcept
-    cdef bint has_what_it_must(self, tuple row, bint is_raw) except -1
-    cdef int require(self, tuple row) except -1
+    cdef bint is_valid(self, tuple row, bint is_raw) except -1
+    cdef int check_width(self, tuple row) except -1
     cdef bint gather(self, const RowValues *values, const char *row_key, size_t row_key_size, Entries *out) except -1
     cdef bint gather_documents(self, const RowValues *values, const char *row_key, size_t row_key_size,
                                Entries *out) except -1
     cdef int put_key(self, Work *work, object row_id) except -1
-    # Of the values in `work.now`. `keys`: None where the row comes alone.
+    # Inserts the values in `work.now`. `keys`: None for a single row or a hidden key.
     cdef bint insert_row(self, TransactionCore core, object row_id, WrittenKeys *written, FreeKeys keys,
                          Work *work) except -1
     cdef bint is_in_key(self, uint32_t position) noexcept

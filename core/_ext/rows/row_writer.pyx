@@ -5,12 +5,12 @@
     delete   entries, row
 
 This is core/tables/writer.py for the plain case: indexes over columns, one entry for each row, none of them partial or
-deferrable; and indexes over documents (document_index.pyx). What is not plain is refused before anything is written
-(False), and the caller does it itself; so nothing here raises for a row that breaks a constraint. When a call raises,
-part of its writes may be there: the caller goes back to a mark.
+deferrable; and indexes over documents (document_index.pyx). Other cases are refused (False) before anything is
+written, and the caller takes the general path; so nothing here raises for a row that violates a constraint. A call that
+raises may leave some of its writes, and the caller rolls back to a mark.
 
-Rows are tuples of values, or what a query gives of the rows that it has found: new values of some columns, the row key
-and the record. Of those, only the new values and the columns of indexes are looked at.
+A row is a tuple of values, or a query's result for a stored row: new values of some columns, the row key and the
+record. In the latter case only the new values and the indexed columns are examined.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -45,8 +45,8 @@ cdef extern from "Python.h":
 
 
 cdef enum:
-    MOST_KNOWN = 10000               # parents that one call remembers
-    MANY_ROWS = 100
+    MAX_CACHED_PARENTS = 10000       # per call
+    MIN_SORTED_DELETES = 100
 
 
 cdef inline int checked(int status) except -1:
@@ -55,18 +55,18 @@ cdef inline int checked(int status) except -1:
 
 cdef int put_entry(ColumnIndex index, const RowValues *values, const char *row_key, size_t row_key_size,
                    Entries *out) except -1:
-    """Behind the others."""
+    """Appends a row's entry in `index` to `out`."""
     cdef size_t end = checked(index.put_entry(values, row_key, row_key_size, &out.bytes))
     end |= out.bytes.size << 1
     return checked(buffer_append(&out.ends, <const char *> &end, sizeof(size_t)))
 
 
-cdef bint have_parents(TransactionCore core, tuple parents, set known, const RowValues *values) except -1:
-    """Whether a row has all that its foreign keys ask for; one with a NULL asks for none. The commit validates it.
-    `known`: keys that were there."""
+cdef bint have_parents(TransactionCore core, tuple parents, set parent_cache, const RowValues *values) except -1:
+    """Whether the parents of all foreign keys of a row exist; a foreign key with a NULL needs none. The commit
+    validates the answer. `parent_cache`: keys known to exist."""
     cdef char storage[WORK_STACK_BYTES]
     cdef ColumnIndex parent
-    cdef bytes found
+    cdef bytes parent_key
     cdef Buffer key
     buffer_init(&key, storage, WORK_STACK_BYTES)
     try:
@@ -75,14 +75,14 @@ cdef bint have_parents(TransactionCore core, tuple parents, set known, const Row
                 continue
             key.size = 0
             checked(parent.put_entry(values, NULL, 0, &key))
-            found = PyBytes_FromStringAndSize(key.data, key.size)
-            if found in known:
+            parent_key = PyBytes_FromStringAndSize(key.data, key.size)
+            if parent_key in parent_cache:
                 continue
             if read_own(core, key.data, key.size, True, NULL) == 0:
                 return False
-            if len(known) >= MOST_KNOWN:
-                known.clear()
-            known.add(found)
+            if len(parent_cache) >= MAX_CACHED_PARENTS:
+                parent_cache.clear()
+            parent_cache.add(parent_key)
         return True
     finally:
         buffer_free(&key)
@@ -95,7 +95,7 @@ cdef class RowWriter:
         cdef ColumnIndex index
         cdef list rules = list(columns)
         cdef uint32_t i
-        self.format, self.kept, self.indexes, self.documents = row_format, [], tuple(indexes), list(documents)
+        self.format, self.value_classes, self.indexes, self.documents = row_format, [], tuple(indexes), list(documents)
         if self.documents and (row_format.keys.count != 1 or row_format.records.count != 1):
             raise ValueError("only a collection has indexes over documents")
         if len(rules) != row_format.count:
@@ -104,7 +104,7 @@ cdef class RowWriter:
         if self.columns == NULL:
             raise MemoryError()
         for i, (value_class, limit, is_nullable) in enumerate(rules):
-            self.kept.append(value_class)
+            self.value_classes.append(value_class)
             self.columns[i].value_class = NULL if value_class is None else <PyObject *> value_class
             self.columns[i].is_nullable = is_nullable
             self.columns[i].limit = -1 if limit is None else limit
@@ -140,9 +140,9 @@ cdef class RowWriter:
 
     # ---- values
 
-    cdef bint has_what_it_must(self, tuple row, bint is_raw) except -1:
-        """Whether no value is missing and whole numbers are within the bounds of their columns. `is_raw`: and whether
-        each is of its column's very class, a text not too long."""
+    cdef bint is_valid(self, tuple row, bint is_raw) except -1:
+        """Whether no required value is NULL and integers are within the bounds of their columns. With `is_raw`, each
+        value must also have exactly its column's class, and a text must not be too long."""
         cdef ColumnRule *rule
         cdef uint32_t i
         cdef int overflow = 0
@@ -196,38 +196,38 @@ cdef class RowWriter:
     # ---- insert
 
     def takes(self, row):
-        """Whether each value of the row can be stored as it is: of its column's very class, within its bounds, and
-        not None where that is not allowed."""
-        return len(row) == self.format.count and self.has_what_it_must(row if type(row) is tuple else tuple(row), True)
+        """Whether each value of the row can be stored as it is: it has exactly its column's class, is within its
+        bounds, and is None only in a nullable column."""
+        return len(row) == self.format.count and self.is_valid(row if type(row) is tuple else tuple(row), True)
 
     def accepts(self, tuple row not None, tuple tests not None, bint is_raw):
-        """Whether insert_many() would take the row, if its keys are free."""
-        return self.has_what_it_must(row, is_raw) and none_is_false(tests, row)
+        """Whether insert_many() would accept the row, provided its keys are free."""
+        return self.is_valid(row, is_raw) and none_is_false(tests, row)
 
     def encoded(self, rows, first_id=None):
-        """A list of (key, record) of tuples that are complete and checked, for who puts them elsewhere; keys as in the
+        """(key, record) of each complete, checked row, for callers that store them elsewhere. Keys are those of the
         keyspace of all tables. Hidden keys count up from `first_id`."""
         cdef Work work
-        cdef list found = []
+        cdef list pairs = []
         cdef tuple row
         cdef object row_id = None
         self.begin(&work)
         try:
             for row in rows:
-                self.require(row)
+                self.check_width(row)
                 if first_id is not None:
-                    row_id = first_id + len(found)
+                    row_id = first_id + len(pairs)
                 row_values(self.format.kinds, row, self.format.count, work.now.items, &work.now.bytes)
                 self.put_key(&work, row_id)
                 work.record.size = 0
                 checked(self.format.put_record(&work.now, &work.record))
-                found.append((PyBytes_FromStringAndSize(work.key.data + PREFIX_BYTES, work.key.size - PREFIX_BYTES),
+                pairs.append((PyBytes_FromStringAndSize(work.key.data + PREFIX_BYTES, work.key.size - PREFIX_BYTES),
                               PyBytes_FromStringAndSize(work.record.data, work.record.size)))
-            return found
+            return pairs
         finally:
             self.end(&work)
 
-    cdef int require(self, tuple row) except -1:
+    cdef int check_width(self, tuple row) except -1:
         if PyTuple_GET_SIZE(row) != self.format.count:
             raise ValueError(f"{len(row)} values for a row of {self.format.count}")
         return 0
@@ -236,7 +236,7 @@ cdef class RowWriter:
         """Adds a row; `row_id` is its hidden key. False: a unique key is taken, and nothing was written."""
         cdef Work work
         core.require_open()
-        self.require(row)
+        self.check_width(row)
         self.begin(&work)
         try:
             row_values(self.format.kinds, row, self.format.count, work.now.items, &work.now.bytes)
@@ -246,23 +246,22 @@ cdef class RowWriter:
 
     def insert_many(self, TransactionCore core not None, rows, first_id=None, tuple tests=(), bint is_raw=True,
                     tuple parents=()):
-        """Adds rows; how many: fewer than all when one is refused, which is not written. A row is a tuple that begins
-        with the values of the columns, or a list; of these values none of the `tests` is False. Hidden keys count up
-        from `first_id`. `is_raw`: whether the columns take the values as they are (takes()) is looked at, too.
-        `parents`: where the rows that foreign keys point to must be."""
+        """Adds rows up to the first that is refused, and returns how many. A row is a tuple or list that begins with
+        the values of the columns; it is refused if one of the `tests` is False. Hidden keys count up from `first_id`.
+        `is_raw`: also apply the checks of takes(). `parents`: the indexes in which foreign keys are looked up."""
         cdef bint is_alone = type(rows) is list and len(rows) == 1
-        cdef WrittenKeys own
-        cdef WrittenKeys *written = &own if write_set_count(core.writes) == 0 and not is_alone else NULL
+        cdef WrittenKeys hashes
+        cdef WrittenKeys *written = &hashes if write_set_count(core.writes) == 0 and not is_alone else NULL
         cdef size_t count = 0
         cdef tuple values
         cdef object row_id = None
-        cdef FreeKeys keys = None
-        cdef set known = set() if parents else None
+        cdef FreeKeys free_keys = None
+        cdef set parent_cache = set() if parents else None
         cdef Work work
         core.require_open()
         if not self.format.has_hidden_key and not is_alone:
-            keys = FreeKeys()
-        own.slots, own.size, own.count = NULL, 0, 0
+            free_keys = FreeKeys()
+        hashes.slots, hashes.size, hashes.count = NULL, 0, 0
         self.begin(&work)
         try:
             for row in rows:
@@ -275,17 +274,17 @@ cdef class RowWriter:
                 if first_id is not None:
                     row_id = first_id + count
                 if write_set_count(core.writes) != count * (1 + PyTuple_GET_SIZE(self.indexes)):
-                    written = NULL                          # what gives the rows has written something
-                if not self.has_what_it_must(values, is_raw) or not none_is_false(tests, values):
+                    written = NULL                          # the iterator of the rows has written something
+                if not self.is_valid(values, is_raw) or not none_is_false(tests, values):
                     break
                 row_values(self.format.kinds, values, self.format.count, work.now.items, &work.now.bytes)
-                if parents and not have_parents(core, parents, known, &work.now):
+                if parents and not have_parents(core, parents, parent_cache, &work.now):
                     break
-                if not self.insert_row(core, row_id, written, keys, &work):
+                if not self.insert_row(core, row_id, written, free_keys, &work):
                     break
                 count += 1
         finally:
-            free(own.slots)
+            free(hashes.slots)
             self.end(&work)
         return count
 
@@ -322,8 +321,8 @@ cdef class RowWriter:
         cdef Work work
         cdef uint32_t i
         core.require_open()
-        self.require(old)
-        self.require(new)
+        self.check_width(old)
+        self.check_width(new)
         self.begin(&work)
         try:
             row_values(self.format.kinds, new, self.format.count, work.now.items, &work.now.bytes)
@@ -347,7 +346,7 @@ cdef class RowWriter:
         return False
 
     cdef bint read_row(self, TransactionCore core, bytes row_key, bytes record, bint with_key, Work *work) except -1:
-        """The values of the row stored at `row_key`; False: there is none. `record`: None, if it is not known."""
+        """Reads the row at `row_key` into `work.before`; False: there is none. `record`: None if not yet read."""
         work.key.size = work.old.size = 0
         if record is None:
             checked(buffer_append(&work.key, self.format.start, self.format.start_size))
@@ -362,22 +361,22 @@ cdef class RowWriter:
         return True
 
     cdef bint set_values(self, tuple row, const uint32_t *positions, uint32_t width, RowValues *values) except -1:
-        """Puts the first values of `row` at some positions; False: one is missing that must be there."""
+        """Stores the first `width` values of `row` at `positions`. False: a NOT NULL column would get NULL."""
         cdef ValueBytes *value
         cdef const char *p
         cdef size_t start
         cdef uint32_t i
         values.bytes.size = 0
         for i in range(width):
-            given = <object> PyTuple_GET_ITEM(row, i)
+            new_value = <object> PyTuple_GET_ITEM(row, i)
             start = values.bytes.size
-            if given is not None:
-                value_append(self.format.kinds[positions[i]], given, &values.bytes)
+            if new_value is not None:
+                value_append(self.format.kinds[positions[i]], new_value, &values.bytes)
             elif not self.columns[positions[i]].is_nullable:
                 return False
             value = &values.items[positions[i]]
-            value.data, value.size = NULL if given is None else values.bytes.data, values.bytes.size - start
-        p = values.bytes.data                               # where they are after the last has come
+            value.data, value.size = NULL if new_value is None else values.bytes.data, values.bytes.size - start
+        p = values.bytes.data                               # the buffer may have moved while it grew
         for i in range(width):
             value = &values.items[positions[i]]
             if value.data != NULL:
@@ -427,7 +426,7 @@ cdef class RowWriter:
         return True
 
     cdef bint exchange_documents(self, TransactionCore core, bytes row_key, Work *work) except -1:
-        """The entries in indexes over documents; False: nothing was written."""
+        """Updates the entries in indexes over documents. False: refused, and nothing was written."""
         cdef const char *p = PyBytes_AS_STRING(row_key)
         cdef size_t size = PyBytes_GET_SIZE(row_key)
         cdef Entries before, now
@@ -447,7 +446,7 @@ cdef class RowWriter:
         """Removes the row `old` at `row_key`. False: a document has too many entries, and nothing was written."""
         cdef Work work
         core.require_open()
-        self.require(old)
+        self.check_width(old)
         self.begin(&work)
         try:
             if self.indexes or self.documents:
@@ -474,7 +473,7 @@ cdef class RowWriter:
 
 @cython.final
 cdef class RowInsert:
-    """insert_many() of all rows or none."""
+    """Calls insert_many() and reports a failure unless all rows are inserted."""
 
     cdef RowWriter writer
     cdef tuple tests
@@ -484,32 +483,32 @@ cdef class RowInsert:
         self.writer, self.tests, self.parents = writer, tests, parents
 
     def __call__(self, core, list rows not None, bint is_raw):
-        """How many; None: one is refused, and others may have been written."""
+        """The number of rows. None: one was refused; others may have been written."""
         cdef size_t count = self.writer.insert_many(core, rows, None, self.tests, is_raw, self.parents)
         return count if count == <size_t> len(rows) else None
 
 
 @cython.final
 cdef class RowUpdate:
-    """Changes stored rows. Each is a tuple that begins with new values for the positions that `places` says, the row
+    """Changes stored rows. Each is a tuple that begins with the new values for `positions`, followed by the row
     key, and the record or None."""
 
     cdef RowWriter writer
     cdef uint32_t width
     cdef uint32_t *positions
-    cdef bint moves                  # one of them is in the primary key
-    cdef bint reads_key              # for that, or for the parents
+    cdef bint sets_key               # one of the positions is in the primary key
+    cdef bint reads_key              # the key's values are needed: for `sets_key`, or for foreign keys
     cdef tuple tests
     cdef tuple parents
 
-    def __cinit__(self, RowWriter writer not None, places, tuple tests not None, tuple parents not None):
+    def __cinit__(self, RowWriter writer not None, positions, tuple tests not None, tuple parents not None):
         cdef ColumnIndex parent
         cdef uint32_t i
-        self.writer, self.tests, self.parents, self.width = writer, tests, parents, len(places)
-        self.positions = position_array(places, self.width, writer.format.count)
+        self.writer, self.tests, self.parents, self.width = writer, tests, parents, len(positions)
+        self.positions = position_array(positions, self.width, writer.format.count)
         for i in range(self.width):
-            self.moves = self.moves or writer.is_in_key(self.positions[i])
-        self.reads_key = self.moves
+            self.sets_key = self.sets_key or writer.is_in_key(self.positions[i])
+        self.reads_key = self.sets_key
         for parent in parents:
             for i in range(parent.codec.count):
                 self.reads_key = self.reads_key or writer.is_in_key(parent.positions[i])
@@ -518,13 +517,13 @@ cdef class RowUpdate:
         free(self.positions)
 
     def __call__(self, TransactionCore core not None, list rows not None, bint is_raw):
-        """How many; None: of one the primary key changes, a unique key is taken, a value is missing that must be there,
-        or a test is False, and others may have been written."""
+        """The number of rows. None: a primary key changes, a unique key is taken, a required value or a parent is
+        missing, or a test is False; other rows may have been written."""
         cdef RowWriter writer = self.writer
         cdef uint32_t width = self.width
         cdef tuple row
         cdef bytes row_key
-        cdef set known = set() if self.parents else None
+        cdef set parent_cache = set() if self.parents else None
         cdef Work work
         core.require_open()
         writer.begin(&work)
@@ -538,8 +537,8 @@ cdef class RowUpdate:
                     return None
                 memcpy(work.now.items, work.before.items, writer.format.count * sizeof(ValueBytes))
                 if not writer.set_values(row, self.positions, width, &work.now) or (
-                        self.moves and not writer.keeps_key(row_key, &work)) or (
-                        self.parents and not have_parents(core, self.parents, known, &work.now)) or (
+                        self.sets_key and not writer.keeps_key(row_key, &work)) or (
+                        self.parents and not have_parents(core, self.parents, parent_cache, &work.now)) or (
                         not writer.replace_row(core, row_key, &work)):
                     return None
             return len(rows)
@@ -557,7 +556,7 @@ cdef class RowDelete:
         self.writer = writer
 
     def __call__(self, TransactionCore core not None, list rows not None, bint is_raw):
-        """How many; None: one is not there or has too many entries, and others may have been removed."""
+        """The number of rows. None: one is missing or has too many entries; others may have been removed."""
         cdef RowWriter writer = self.writer
         cdef bint with_entries = bool(writer.indexes or writer.documents)
         cdef ColumnIndex index
@@ -566,7 +565,7 @@ cdef class RowDelete:
         core.require_open()
         writer.begin(&work)
         try:
-            if len(rows) >= MANY_ROWS and not writer.documents:
+            if len(rows) >= MIN_SORTED_DELETES and not writer.documents:
                 for index in writer.indexes:
                     if not self.delete_entries_of(core, index, rows, &work):
                         return None
@@ -581,7 +580,7 @@ cdef class RowDelete:
             writer.end(&work)
 
     cdef bint delete_entries_of(self, TransactionCore core, ColumnIndex index, list rows, Work *work) except -1:
-        """The entries of all rows in one index, which the store takes faster in their order."""
+        """Deletes the entries of all rows from one index in key order, which is faster for the store."""
         cdef bytes row_key
         cdef Buffer keys, entries
         cdef tuple row

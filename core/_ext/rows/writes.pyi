@@ -1,4 +1,4 @@
-"""One write of a transaction at an internal key, and whether nobody has that key yet."""
+"""Single writes of a transaction at internal keys, the test whether a key is free, and autocommit changes."""
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -8,19 +8,19 @@ from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transaction import TransactionCore
 
 def begin(engine: Engine, serializable: bool, limit_bytes: int, version: bytes, fence: bytes) -> TransactionCore | None:
-    """A new transaction, which does not commit when the row at the internal key `fence`, the definition of a table, has
-    changed meanwhile; None: the catalog is not that of `version`."""
+    """A new transaction whose commit fails if the table definition at the internal key `fence` has changed. None: the
+    catalog's version differs from `version`."""
 
 def write_all(engine: Engine, prefix: int, operations: bytes, pairs: Iterable[tuple[Buffer, Buffer | None]]) -> None:
-    """Commits encoded operations and the pairs that follow them, more than memtables take, whatever others do."""
+    """Commits encoded operations, then the pairs, as one batch too large for the memtables. It never conflicts."""
 
 class LoneChanges:
-    """Changes of one session that are transactions of their own, one after the other."""
+    """Runs the autocommit changes of one session, one after the other."""
 
     def __init__(self, engine: Engine, limit_bytes: int) -> None: ...
     def run(self, serializable: bool, version: bytes, fences: tuple[bytes, ...],
-            apply: Callable[[TransactionCore, Any], Any], given: Any, refusals: tuple[type[BaseException], ...],
+            apply: Callable[[TransactionCore, Any], Any], argument: Any, refusals: tuple[type[BaseException], ...],
             commits: Any) -> Any:
-        """What `apply` gives of the transaction and `given`, once that is committed, or `commits` has taken it over.
-        None: nothing has happened, since that was None or one of `refusals` was raised, or other transactions or the
-        catalog have changed what it rests on. `fences`: as of begin()."""
+        """Returns apply(transaction, argument) once the transaction is committed or `commits` has taken it over. None:
+        nothing was written, because `apply` returned None or raised one of `refusals`, or because of a conflict or a
+        change of the catalog. `fences`: see begin()."""

@@ -1,5 +1,4 @@
-"""One write of a transaction at an internal key, and whether nobody has that key yet; changes that are transactions of
-their own."""
+"""Single writes of a transaction at internal keys, the test whether a key is free, and autocommit changes."""
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.ref cimport Py_REFCNT
 from libc.stdint cimport uint8_t, uint64_t
@@ -16,11 +15,11 @@ from ..storage.write_set cimport write_set_add
 from .row_reader cimport is_current, read_committed, read_own, remember
 
 cdef enum:
-    WRITTEN_FIRST = 64               # a power of two
+    FIRST_SLOT_COUNT = 64            # a power of two
 
 
 cdef bint is_fenced(TransactionCore core, bytes version, bytes fence) except -1:
-    """Whether the catalog is that of `version`; the transaction rests on the definition at `fence`."""
+    """Whether the catalog has this `version`. If so, adds the table definition at `fence` to the read set."""
     if not is_current(core.engine, core.snapshot_ts, version):
         return False
     remember(core, PyBytes_AS_STRING(fence), PyBytes_GET_SIZE(fence),
@@ -30,8 +29,8 @@ cdef bint is_fenced(TransactionCore core, bytes version, bytes fence) except -1:
 
 def begin(Engine engine not None, bint serializable, size_t limit_bytes, bytes version not None,
           bytes fence not None):
-    """A new transaction, which does not commit when the row at the internal key `fence`, the definition of a table, has
-    changed meanwhile; None: the catalog is not that of `version`."""
+    """A new transaction whose commit fails if the table definition at the internal key `fence` has changed. None: the
+    catalog's version differs from `version`."""
     cdef TransactionCore core = TransactionCore(engine, serializable, 0, limit_bytes)
     if not is_fenced(core, version, fence):
         core.rollback()
@@ -40,7 +39,7 @@ def begin(Engine engine not None, bint serializable, size_t limit_bytes, bytes v
 
 
 def write_all(Engine engine not None, uint8_t prefix, bytes operations not None, pairs):
-    """Commits encoded operations and the pairs that follow them, more than memtables take, whatever others do."""
+    """Commits encoded operations, then the pairs, as one batch too large for the memtables. It never conflicts."""
     cdef TransactionCore core = TransactionCore(engine, True, 0, engine.memtable_bytes * 5 // 2)
     cdef const char *p = operations
     cdef const char *end = p + len(operations)
@@ -61,27 +60,27 @@ def write_all(Engine engine not None, uint8_t prefix, bytes operations not None,
 
 
 cdef class LoneChanges:
-    """Changes of one session that are transactions of their own, one after the other."""
+    """Runs the autocommit changes of one session, one after the other."""
 
     cdef Engine engine
     cdef size_t limit_bytes
-    cdef TransactionCore ended       # the last one, whose memory the next one takes over
+    cdef TransactionCore previous    # the next transaction reuses its memory
 
     def __init__(self, Engine engine not None, size_t limit_bytes):
         self.engine, self.limit_bytes = engine, limit_bytes
 
     cdef TransactionCore begin(self, bint serializable):
-        cdef TransactionCore core = self.ended
-        self.ended = None
+        cdef TransactionCore core = self.previous
+        self.previous = None
         if core is not None and Py_REFCNT(core) == 1 and core.start_again(serializable):
             return core
         return TransactionCore(self.engine, serializable, 0, self.limit_bytes)
 
-    def run(self, bint serializable, bytes version not None, tuple fences not None, apply, given,
+    def run(self, bint serializable, bytes version not None, tuple fences not None, apply, argument,
             tuple refusals not None, commits):
-        """What `apply` gives of the transaction and `given`, once that is committed, or `commits` has taken it over.
-        None: nothing has happened, since that was None or one of `refusals` was raised, or other transactions or the
-        catalog have changed what it rests on. `fences`: as of begin()."""
+        """Returns apply(transaction, argument) once the transaction is committed or `commits` has taken it over. None:
+        nothing was written, because `apply` returned None or raised one of `refusals`, or because of a conflict or a
+        change of the catalog. `fences`: see begin()."""
         cdef TransactionCore core = None
         cdef object result = None
         cdef bytes fence
@@ -91,7 +90,7 @@ cdef class LoneChanges:
                 for fence in fences[1:]:
                     remember(core, PyBytes_AS_STRING(fence), PyBytes_GET_SIZE(fence),
                              key_hash(PyBytes_AS_STRING(fence), PyBytes_GET_SIZE(fence)))
-                result = apply(core, given)
+                result = apply(core, argument)
         except refusals:
             pass
         finally:
@@ -99,46 +98,46 @@ cdef class LoneChanges:
                 core.rollback()
         if result is None or not ((commits is not None and commits.take(core, is_all=True)) or core.commit_now()):
             return None
-        self.ended = core                                   # or it will have, if `commits` has taken it over
+        self.previous = core                                # it may still be open if `commits` has taken it over
         return result
 
 
-cdef inline size_t written_place(const WrittenKeys *written, uint64_t hash_value) noexcept nogil:
-    """Where the hash is, or the free place where it belongs."""
-    cdef size_t place = hash_value & (written.size - 1)
-    while written.slots[place] and written.slots[place] != hash_value:
-        place = (place + 1) & (written.size - 1)
-    return place
+cdef inline size_t find_slot(const WrittenKeys *written, uint64_t hash_value) noexcept nogil:
+    """The slot that has the hash, or the free slot where it belongs."""
+    cdef size_t slot = hash_value & (written.size - 1)
+    while written.slots[slot] and written.slots[slot] != hash_value:
+        slot = (slot + 1) & (written.size - 1)
+    return slot
 
 
 cdef int written_keys_add(WrittenKeys *written, uint64_t hash_value) except -1:
     cdef WrittenKeys larger
     cdef size_t i
-    hash_value |= 1                  # none is 0
+    hash_value |= 1                  # 0 marks a free slot
     if 2 * written.count >= written.size:
-        larger.size = 2 * written.size if written.size else <size_t> WRITTEN_FIRST
+        larger.size = 2 * written.size if written.size else <size_t> FIRST_SLOT_COUNT
         larger.count = written.count
         larger.slots = <uint64_t *> calloc(larger.size, sizeof(uint64_t))
         if larger.slots == NULL:
             raise MemoryError()
         for i in range(written.size):
             if written.slots[i]:
-                larger.slots[written_place(&larger, written.slots[i])] = written.slots[i]
+                larger.slots[find_slot(&larger, written.slots[i])] = written.slots[i]
         free(written.slots)
         written[0] = larger
-    i = written_place(written, hash_value)
+    i = find_slot(written, hash_value)
     written.count += written.slots[i] == 0
     written.slots[i] = hash_value
     return 0
 
 
 cdef bint is_taken(TransactionCore core, const char *key, size_t key_size, WrittenKeys *written) except -1:
-    """Whether there is something at a key that is to be written now. The commit validates it."""
+    """Whether a key that is about to be written exists. The commit validates the answer."""
     cdef uint64_t hash_value
     if written == NULL:
         return read_own(core, key, key_size, True, NULL)
     hash_value = key_hash(key, key_size)
-    if written.size and written.slots[written_place(written, hash_value | 1)]:
+    if written.size and written.slots[find_slot(written, hash_value | 1)]:
         return read_own(core, key, key_size, True, NULL)
     remember(core, key, key_size, hash_value)
     if read_committed(core.engine, key, key_size, hash_value, core.snapshot_ts, NULL):

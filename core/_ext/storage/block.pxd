@@ -29,8 +29,8 @@ cdef enum:
     LONG_KEY_BYTES = 8192
     MAX_BLOCK_TARGET_BYTES = 32768   # starts must fit 16 bits
     MAX_PAYLOAD_BYTES = 65535        # of a block with two entries or more: every start and length fits 16 bits
-    MAX_KEY_BYTES = 131071           # 17 bits, as the prefix size has
-    MAX_VALUE_BYTES = 1073741824     # keeps a block below what LZ4 takes at once
+    MAX_KEY_BYTES = 131071           # 17 bits, like the prefix size
+    MAX_VALUE_BYTES = 1073741824     # keeps a block below LZ4's input limit
 
 cdef packed struct BlockHeader:
     uint32_t entry_count
@@ -99,7 +99,7 @@ cdef inline bint equal_bytes(const char *a, const char *b, size_t size) noexcept
         i += 1
     return True
 
-# How many of the first `limit` bytes of both are equal before the first difference.
+# The length of the common prefix of both, at most `limit`.
 cdef inline size_t common_prefix(const char *a, const char *b, size_t limit) noexcept nogil:
     cdef size_t i = 0
     while i + 8 <= limit and get_u64(a + i) == get_u64(b + i):
@@ -113,7 +113,7 @@ cdef int block_compare(const char *block, uint32_t index, const char *key, size_
 # Index of the first entry whose key is >= `key` (its newest version), or entry_count.
 cdef uint32_t block_seek(const char *block, const char *key, size_t key_size) noexcept nogil
 # Checks a decompressed block of `size` bytes (all lengths, order of starts, timestamps' width) and
-# turns lengths into starts. CORRUPTION when anything is out of bounds. Nothing may use the block before.
+# turns lengths into starts. CORRUPTION when anything is out of bounds. Call it before any use of the block.
 cdef int block_decode(char *block, size_t size) noexcept nogil
 
 cdef struct BuilderEntry:
@@ -122,7 +122,7 @@ cdef struct BuilderEntry:
     uint32_t value_size
     int kind
 
-cdef struct BlockBuilder:            # owned by one table writer; grows to its largest block and stays
+cdef struct BlockBuilder:            # owned by one table writer; its buffers grow and never shrink
     size_t target_bytes
     uint32_t count
     uint32_t capacity                # of `entries`

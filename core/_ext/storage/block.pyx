@@ -11,8 +11,8 @@ block share most of their prefix anyway, and LZ4 takes what is left, so we store
 Why lengths on disk and starts in memory: starts make any entry one load away; lengths are equal or
 nearly so and vanish under LZ4. Decoding is one pass of additions.
 
-A builder closes a block when the next entry would pass the target (unless the block is not yet half
-full). With two entries or more the payload stays below 64 KiB; a larger entry stands alone, and so does
+A builder closes a block when the next entry would exceed the target (unless the block is not yet half
+full). With two entries or more the payload stays below 64 KiB; a larger entry gets its own block, as does
 one with a key over LONG_KEY_BYTES: then the prefix is the whole key and the payload is the value.
 """
 from cpython.bytes cimport PyBytes_AsString, PyBytes_FromStringAndSize
@@ -63,7 +63,7 @@ cdef uint32_t block_seek(const char *block, const char *key, size_t key_size) no
     return low
 
 
-# ---- what came from disk
+# ---- decoding
 
 cdef int block_decode(char *block, size_t size) noexcept nogil:
     cdef BlockHeader *header = <BlockHeader *> block
@@ -78,7 +78,7 @@ cdef int block_decode(char *block, size_t size) noexcept nogil:
             or header.payload_offset != offset or offset + header.payload_size != size):
         return CORRUPTION
     descriptors = <uint32_t *> block_descriptors(block)
-    if header.entry_count == 1:          # its length may not fit 16 bits; the payload is all its own
+    if header.entry_count == 1:          # its length may not fit 16 bits; it takes the whole payload
         if descriptors[0] >> 18 > header.payload_size or (descriptors[0] & 0xFFFF) != (header.payload_size & 0xFFFF):
             return CORRUPTION
         header.longest_suffix = descriptors[0] >> 18
@@ -116,15 +116,15 @@ cdef void block_builder_free(BlockBuilder *builder) noexcept nogil:
 
 
 cdef int _grow(char **buffer, size_t *capacity, size_t needed) noexcept nogil:
-    cdef size_t larger = capacity[0] * 2 if capacity[0] * 2 > needed else needed
-    cdef char *moved
+    cdef size_t new_capacity = capacity[0] * 2 if capacity[0] * 2 > needed else needed
+    cdef char *grown
     if needed <= capacity[0]:
         return OK
-    moved = <char *> realloc(buffer[0], larger)
-    if moved == NULL:
+    grown = <char *> realloc(buffer[0], new_capacity)
+    if grown == NULL:
         return fail(NO_MEMORY, "no memory to build a block", NULL, <uint64_t> NO_OFFSET)
-    buffer[0] = moved
-    capacity[0] = larger
+    buffer[0] = grown
+    capacity[0] = new_capacity
     return OK
 
 
@@ -135,7 +135,7 @@ cdef int _grow_entries(BlockBuilder *builder) noexcept nogil:
     return status
 
 
-# How many bytes hold every number up to `largest`.
+# The bytes needed for numbers up to `largest`.
 cdef inline uint8_t _width(uint64_t largest) noexcept nogil:
     cdef uint8_t width = 0
     while largest != 0:
@@ -151,7 +151,7 @@ cdef inline size_t _total_bytes(size_t prefix, size_t count, uint8_t ts_width, s
 cdef int block_builder_add(BlockBuilder *builder, const char *key, size_t key_size, uint64_t ts, int kind,
                            const char *value, size_t value_size) noexcept nogil:
     cdef uint8_t ts_width
-    cdef size_t count = builder.count, prefix = key_size, start, payload
+    cdef size_t count = builder.count, prefix = key_size, old_payload, payload
     cdef BuilderEntry *entry
     cdef char *p
     if key_size > MAX_KEY_BYTES or value_size > MAX_VALUE_BYTES:
@@ -161,14 +161,14 @@ cdef int block_builder_add(BlockBuilder *builder, const char *key, size_t key_si
             return 0
         prefix = builder.prefix_size if builder.prefix_size < key_size else key_size
         prefix = common_prefix(builder.raw, key, prefix)
-        start = builder.raw_size - count * prefix
-        payload = start + key_size - prefix + value_size
+        old_payload = builder.raw_size - count * prefix
+        payload = old_payload + key_size - prefix + value_size
         if payload > MAX_PAYLOAD_BYTES:
             return 0
         ts_width = _width((ts if ts > builder.max_ts else builder.max_ts)
                           - (ts if ts < builder.min_ts else builder.min_ts))
         if (_total_bytes(prefix, count + 1, ts_width, payload) > builder.target_bytes
-                and _total_bytes(prefix, count, ts_width, start) >= builder.target_bytes // 2):
+                and _total_bytes(prefix, count, ts_width, old_payload) >= builder.target_bytes // 2):
             return 0
     if count == builder.capacity and _grow_entries(builder) < 0:
         return NO_MEMORY
@@ -204,9 +204,9 @@ cdef int block_builder_finish(BlockBuilder *builder, const char **data, size_t *
     cdef BlockHeader *header
     cdef uint32_t *descriptors
     cdef const char *source = builder.raw
-    cdef char *ts_at
+    cdef char *ts_target
     cdef char *target
-    # 8 bytes more: timestamps are stored as whole words, of which the next store overwrites the rest
+    # 8 spare bytes: each timestamp is stored as a whole word, whose excess the next store overwrites
     if _grow(&builder.finished, &builder.finished_capacity, total + 8) < 0:
         return NO_MEMORY
     header = <BlockHeader *> builder.finished
@@ -221,14 +221,14 @@ cdef int block_builder_finish(BlockBuilder *builder, const char **data, size_t *
     header.reserved = 0
     target = builder.finished + BLOCK_HEADER_BYTES
     if padded:
-        memset(target + padded - 4, 0, 4)        # the padding, and up to 3 bytes of what the prefix fills next
+        memset(target + padded - 4, 0, 4)        # the padding, and up to 4 bytes that the prefix overwrites
     if prefix:
         memcpy(target, source, prefix)
     descriptors = <uint32_t *> (target + padded)
-    ts_at = <char *> (descriptors + count)
+    ts_target = <char *> (descriptors + count)
     for i in range(count):
-        put_u64(ts_at, builder.entries[i].ts - builder.min_ts)
-        ts_at += ts_width
+        put_u64(ts_target, builder.entries[i].ts - builder.min_ts)
+        ts_target += ts_width
     target = builder.finished + header.payload_offset
     for i in range(count):
         entry = &builder.entries[i]
@@ -256,7 +256,7 @@ cdef uint32_t block_builder_count(BlockBuilder *builder) noexcept nogil:
     return builder.count
 
 
-# ---- Python face: for tests and for `inspect`
+# ---- Python interface: for tests and for `inspect`
 
 cdef bytes _finished(BlockBuilder *builder):
     cdef const char *data = NULL
@@ -318,7 +318,7 @@ cdef char *_decoded_copy(bytes data) except NULL:
 
 
 def decode_block(bytes data not None):
-    """The (key, ts, kind, value) tuples of a block in on-disk form; CorruptionError when it is not one."""
+    """The (key, ts, kind, value) tuples of a block in on-disk form; CorruptionError if it is invalid."""
     cdef char *block = _decoded_copy(data)
     try:
         return block_entries(block)

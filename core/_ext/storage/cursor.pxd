@@ -11,17 +11,17 @@ cdef extern from *:
     uint64_t bswap64 "__builtin_bswap64"(uint64_t value) noexcept nogil
 
 cdef enum:
-    KEY_SLACK_BYTES = 8              # behind a cursor's key so many bytes may be read, whatever they are
+    KEY_SLACK_BYTES = 8              # this many bytes after a cursor's key are readable, with any content
 
 cdef struct Cursor:
-    # where it stands; meaningful only after a move returned 1. Borrowed until the next move.
+    # the current entry; valid only after a move returned 1. Borrowed until the next move.
     const char *key
     const char *value
     uint32_t key_size
     uint32_t value_size
     uint64_t ts
     int kind
-    # moves: 1 = standing on an entry, 0 = past the end, < 0 = status. They may read from disk.
+    # moves: 1 = on an entry, 0 = past the end, < 0 = status. They may read from disk.
     int (*seek_first)(Cursor *self) noexcept nogil
     int (*seek_last)(Cursor *self) noexcept nogil
     # first entry with key >= target (so the newest version of that key)
@@ -30,9 +30,9 @@ cdef struct Cursor:
     int (*seek_before)(Cursor *self, const char *key, size_t key_size) noexcept nogil
     int (*next)(Cursor *self) noexcept nogil
     int (*previous)(Cursor *self) noexcept nogil
-    # forward, beyond all versions of the key it stands on
+    # forward, past all versions of the current key
     int (*next_key)(Cursor *self) noexcept nogil
-    void (*free)(Cursor *self) noexcept nogil          # releases all it holds, itself included
+    void (*free)(Cursor *self) noexcept nogil          # frees the cursor and all that it owns
 
 # A range tombstone: hides versions with ts < `ts` of keys in [start, stop).
 cdef struct RangeTombstone:
@@ -42,15 +42,15 @@ cdef struct RangeTombstone:
     uint32_t stop_size
     uint64_t ts
 
-# What a point lookup found; `value` is borrowed as its source says.
+# The result of a point lookup. `value` is borrowed; each lookup function says for how long.
 cdef struct VersionRef:
     int kind
     uint64_t ts
     const char *value
     uint32_t value_size
 
-# Byte order, shorter first. Keys are compared by words, the last of which may have bytes of the one before it: a call
-# of memcmp costs more than that, and this is what every search spends its time on.
+# Byte order, shorter first. Every search spends its time here, so keys are compared word by word, which is cheaper
+# than a call of memcmp. The last word may overlap the one before it.
 cdef inline int compare_keys(const char *a, size_t a_size, const char *b, size_t b_size) noexcept nogil:
     cdef size_t common = a_size if a_size < b_size else b_size
     cdef size_t done = 0
@@ -76,20 +76,20 @@ cdef inline int compare_keys(const char *a, size_t a_size, const char *b, size_t
             done += 1
     return (a_size > b_size) - (a_size < b_size)
 
-# The first 8 bytes of a cursor's key, or of what follows them in it, as a number that compares as they do; what is
-# missing counts as zeros.
+# The first 8 bytes of a cursor's key, or of a suffix of it, as a number that compares like the bytes. Missing bytes
+# count as zeros.
 cdef inline uint64_t key_word(const char *key, size_t size) noexcept nogil:
     cdef uint64_t word = bswap64(get_u64(key))
     return word if size >= 8 else word >> (64 - 8 * size) << (64 - 8 * size) if size else 0
 
-# key_word() of a key that may end where its memory does.
+# key_word() of a key without KEY_SLACK_BYTES after it.
 cdef inline uint64_t bound_word(const char *bound, size_t size) noexcept nogil:
     cdef char first[8]
     memset(first, 0, 8)
     memcpy(first, bound, min(size, <size_t> 8))
     return key_word(first, 8)
 
-# (key, ts descending): < 0 when a stands before b
+# (key, ts descending): < 0 when a comes before b
 cdef inline int compare_positions(const Cursor *a, const Cursor *b) noexcept nogil:
     cdef int order = compare_keys(a.key, a.key_size, b.key, b.key_size)
     if order != 0:

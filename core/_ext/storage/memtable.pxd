@@ -33,15 +33,15 @@ cdef struct Memtable:
     uint64_t min_ts                  # written by the writer, read after the memtable is immutable
     uint64_t max_ts                  # atomic
     uint64_t random_state
-    uint64_t links_left              # promised and not used
+    uint64_t links_left              # links budgeted but not used
     uint64_t first_log_segment       # oldest log segment that holds one of its writes; set by the engine
     uint64_t first_value_file        # oldest value-log file it points into; kept by the engine
     uint64_t value_bytes             # of all the values it points to; kept by the engine
     RangeTombstone *tombstones       # atomic pointer to an array, replaced as a whole when one is added
     uint32_t tombstone_count         # atomic; store order: array first, then count
-    # the writer's own
-    uint32_t tombstone_room          # entries `tombstones` has room for
-    void *tombstone_arrays           # all arrays there were, chained; freed with the memtable
+    # used only by the writer
+    uint32_t tombstone_capacity      # of `tombstones`
+    void *tombstone_arrays           # all arrays allocated so far, chained; freed with the memtable
     size_t map_bytes                 # size of the mapping; 0: the arena came from calloc
     uint64_t key_count
     uint32_t last                    # offset / 8 of the node inserted last, 0 when the splice is unknown
@@ -51,7 +51,7 @@ cdef struct Memtable:
 cdef Memtable *memtable_new(uint64_t capacity) noexcept nogil          # one reference; NULL: no memory
 cdef Memtable *memtable_retain(Memtable *memtable) noexcept nogil
 cdef void memtable_release(Memtable *memtable) noexcept nogil
-# Upper bound of the arena bytes that entries take, by each of them.
+# Arena bytes to budget for an entry. The sum over all entries is an upper bound of what they take.
 cdef size_t memtable_entry_bytes(size_t key_size, size_t value_size) noexcept nogil
 # The caller holds the commit lock and made sure that the entry fits (else TOO_LARGE). `ts` is not
 # older than any version of the key that is here already (else INVALID). Equal (key, ts): the later call wins.

@@ -14,11 +14,11 @@ readers go without locks: a node is complete before the one store that makes it 
 
 Skip list: Pugh, "Skip lists: a probabilistic alternative to balanced trees", CACM 1990. One writer
 publishing by release stores is LevelDB's scheme. The hash table beside it makes a point read one
-probe, and a new version of a key that is here costs no more: no search, no copy of the key. Whoever
-reads the newest rows meets each key once, however often it was written.
+probe, and a new version of a key that is here costs no more: no search, no copy of the key. A scan
+of the newest rows meets each key once, however often it was written.
 
-The same (key, timestamp) may be inserted twice: the later version takes the place of the earlier. A
-reader who stands on that one goes on to the same that is older.
+The same (key, timestamp) may be inserted twice: the later version replaces the earlier one. A cursor
+that is on the replaced version still continues with the same older version.
 """
 cimport cython
 from libc.stdint cimport UINT32_MAX, UINT64_MAX, uint32_t, uint64_t
@@ -41,12 +41,12 @@ from .platform cimport (HUGE_PAGE_BYTES, add_u32, load_ptr, load_u32, load_u64, 
 from .status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
 
 cdef enum:
-    SLOT_RATIO_BYTES = 128           # one hash slot for so much arena
+    SLOT_RATIO_BYTES = 128           # bytes of arena per hash slot
     MIN_SLOTS = 64
     SMALL_ARENA_BYTES = 262144       # not worth a mapping of its own
-    LARGEST_ARENA_GIB = 24           # no more versions than a depth can count
-    PROMISED_LINKS = 2               # of a node, on average; there are 1.33
-    NEAR_LEVELS = 3                  # so many up, a search near the last node inserted goes on from the head
+    LARGEST_ARENA_GIB = 24           # so that a version's depth fits its 30 bits
+    BUDGETED_LINKS = 2               # per node; the average height is 1.33
+    NEAR_LEVELS = 3                  # a search from the last inserted node climbs this far, then starts at the head
 
 cdef struct TombstoneArray:
     TombstoneArray *older
@@ -61,11 +61,11 @@ cdef inline uint32_t _search(const Memtable *memtable, const char *key, size_t k
     return _search_from(memtable, memtable.head, <int> load_u32(&memtable.height) - 1, key, key_size, before)
 
 
-# The same from `here` on, a node before the key that reaches `level`; before[] above that is known.
-cdef inline uint32_t _search_from(const Memtable *memtable, uint32_t here, int level, const char *key, size_t key_size,
-                                  uint32_t *before) noexcept nogil:
+# _search() starting at `current`, a node before the key that reaches `level`. before[] is already set above that level.
+cdef inline uint32_t _search_from(const Memtable *memtable, uint32_t current, int level, const char *key,
+                                  size_t key_size, uint32_t *before) noexcept nogil:
     cdef uint32_t link, beyond = 0
-    cdef Node *node = node_at(memtable.arena, here)
+    cdef Node *node = node_at(memtable.arena, current)
     cdef Node *candidate
     while True:
         link = load_u32(&node.next[level])
@@ -76,10 +76,10 @@ cdef inline uint32_t _search_from(const Memtable *memtable, uint32_t here, int l
             prefetch(node_at(memtable.arena, relaxed_u32(&candidate.next[level])))
             if node_precedes(candidate, key, key_size):
                 node = candidate
-                here = link
+                current = link
                 continue
             beyond = link
-        before[level] = here
+        before[level] = current
         if level == 0:
             return beyond
         level -= 1
@@ -162,10 +162,10 @@ cdef void memtable_release(Memtable *memtable) noexcept nogil:
 # ---- writing
 
 cdef size_t memtable_entry_bytes(size_t key_size, size_t value_size) noexcept nogil:
-    return node_bytes(PROMISED_LINKS, key_size + 7) + LINKS_BYTES + version_bytes(value_size)
+    return node_bytes(BUDGETED_LINKS, key_size + 7) + LINKS_BYTES + version_bytes(value_size)
 
 
-# A quarter of the nodes reaches each next level. So many links as are promised for each node are never exceeded.
+# A quarter of the nodes reach each next level. The total of all heights never exceeds BUDGETED_LINKS per node.
 cdef inline uint32_t _random_height(Memtable *memtable) noexcept nogil:
     cdef uint64_t x = memtable.random_state      # xorshift64*, Marsaglia 2003 / Vigna 2016
     cdef uint32_t height = 1
@@ -174,7 +174,7 @@ cdef inline uint32_t _random_height(Memtable *memtable) noexcept nogil:
     x ^= x >> 27
     memtable.random_state = x
     x = (x * <uint64_t> 0x2545F4914F6CDD1D) >> 32
-    memtable.links_left += PROMISED_LINKS
+    memtable.links_left += BUDGETED_LINKS
     while height < MEMTABLE_MAX_HEIGHT and (x & 3) == 0 and height < memtable.links_left:
         height += 1
         x >>= 2
@@ -182,7 +182,7 @@ cdef inline uint32_t _random_height(Memtable *memtable) noexcept nogil:
     return height
 
 
-cdef inline uint64_t _tag(uint64_t hash_value) noexcept nogil:       # in place for a slot
+cdef inline uint64_t _tag(uint64_t hash_value) noexcept nogil:       # the key's bit in a slot
     return (<uint64_t> 1) << (32 + ((hash_value >> 32) & 31))
 
 
@@ -190,7 +190,7 @@ cdef inline uint64_t *_slot(const Memtable *memtable, uint64_t hash_value) noexc
     return &memtable.slots[<uint32_t> hash_value & memtable.slot_mask]
 
 
-# The node of a key, by what its slot holds; NULL: there is none.
+# The node of a key, or NULL. `chain` is the content of the key's slot.
 cdef inline Node *_find(const Memtable *memtable, uint64_t chain, const char *key, size_t key_size,
                         uint64_t hash_value) noexcept nogil:
     cdef uint32_t link = <uint32_t> chain
@@ -204,8 +204,8 @@ cdef inline Node *_find(const Memtable *memtable, uint64_t chain, const char *ke
     return NULL
 
 
-# The same as _search for the writer, whose splice is there: what comes in order is put near the last one inserted, and
-# found from there, up a few levels and down again.
+# _search() for the writer, with its splice in `before`. Keys that arrive in order belong near the last inserted node,
+# so the search starts there, climbs a few levels and descends again.
 cdef inline uint32_t _search_near(const Memtable *memtable, const char *key, size_t key_size,
                                   uint32_t *before) noexcept nogil:
     cdef int level = 0
@@ -231,7 +231,7 @@ cdef inline void _link(Memtable *memtable, Node *node, uint32_t link) noexcept n
         for level in range(memtable.height, height):
             before[level] = memtable.head
         store_u32(&memtable.height, height)      # a reader that sees it early finds the head's links empty
-    for level in range(height):      # whoever comes by a level follows that level's link or a lower one
+    for level in range(height):      # bottom up: a reader that arrives on a level follows that link or a lower one
         neighbour = node_at(memtable.arena, before[level])
         set_relaxed_u32(&node.next[level], relaxed_u32(&neighbour.next[level]))
         store_u32(&neighbour.next[level], link)
@@ -248,23 +248,23 @@ cdef inline void _write_version(Memtable *memtable, uint32_t link, uint64_t ts, 
     if value_size:
         memcpy(version + 1, value, value_size)
     store_u64(&memtable.entry_count, memtable.entry_count + 1)
-    _widen(memtable, ts)
+    _widen_ts_range(memtable, ts)
 
 
-# A version on top of those that the key has.
-cdef int _push(Memtable *memtable, Node *node, uint64_t ts, int kind, const char *value,
-               size_t value_size) noexcept nogil:
+# Adds a newest version to a key's node.
+cdef int _push_version(Memtable *memtable, Node *node, uint64_t ts, int kind, const char *value,
+                       size_t value_size) noexcept nogil:
     cdef const char *arena = memtable.arena
     cdef uint32_t link = <uint32_t> (memtable.used >> 3), older = node.newest, depth = 0
     cdef size_t size = version_bytes(value_size)
     if version_at(arena, older).ts > ts:
-        return fail(INVALID, "a version older than one that is there", NULL, <uint64_t> NO_OFFSET)
+        return fail(INVALID, "the memtable has a newer version of this key", NULL, <uint64_t> NO_OFFSET)
     if version_at(arena, older).ts == ts:
         older = version_older(arena, older)
     if older:
         size += LINKS_BYTES
     if size > memtable.capacity - memtable.used:
-        return _full()
+        return _fail_full()
     if older:
         link += LINKS_BYTES >> 3
         depth = version_depth(version_at(arena, older)) + 1
@@ -276,7 +276,7 @@ cdef int _push(Memtable *memtable, Node *node, uint64_t ts, int kind, const char
     return OK
 
 
-cdef int _full() noexcept nogil:
+cdef int _fail_full() noexcept nogil:
     return fail(TOO_LARGE, "the entry does not fit into the memtable", NULL, <uint64_t> NO_OFFSET)
 
 
@@ -288,14 +288,14 @@ cdef int memtable_insert(Memtable *memtable, const char *key, size_t key_size, u
     cdef size_t size
     cdef Node *node
     if key_size > MAX_NODE_KEY_BYTES or value_size > UINT32_MAX:
-        return fail(TOO_LARGE, "a key of 256 MiB or a value of 4 GiB", NULL, <uint64_t> NO_OFFSET)
+        return fail(TOO_LARGE, "a key or value is too large for a memtable", NULL, <uint64_t> NO_OFFSET)
     node = _find(memtable, chain, key, key_size, hash_value)
     if node != NULL:
-        return _push(memtable, node, ts, kind, value, value_size)
+        return _push_version(memtable, node, ts, kind, value, value_size)
     height = _random_height(memtable)
     size = node_bytes(height, key_size)
     if size + version_bytes(value_size) > memtable.capacity - memtable.used:
-        return _full()
+        return _fail_full()
     node = node_at(memtable.arena, link)
     node.newest = link + <uint32_t> (size >> 3)
     node.shape = <uint32_t> key_size << HEIGHT_BITS | height
@@ -303,7 +303,7 @@ cdef int memtable_insert(Memtable *memtable, const char *key, size_t key_size, u
     _write_version(memtable, node.newest, ts, <uint32_t> kind, value, value_size)
     store_u64(&memtable.used, memtable.used + size + version_bytes(value_size))
     memtable.key_count += 1
-    if memtable.deferred:            # in a row, in the order in which they come
+    if memtable.deferred:            # append to level 0, in order of arrival
         node_at(memtable.arena, memtable.last).next[0] = link
         memtable.last = link
     else:
@@ -313,29 +313,29 @@ cdef int memtable_insert(Memtable *memtable, const char *key, size_t key_size, u
     return OK
 
 
-cdef inline void _widen(Memtable *memtable, uint64_t ts) noexcept nogil:
+cdef inline void _widen_ts_range(Memtable *memtable, uint64_t ts) noexcept nogil:
     if ts < memtable.min_ts:
         memtable.min_ts = ts
     if ts > memtable.max_ts:
         store_u64(&memtable.max_ts, ts)
 
 
-# Readers load count, then array: an array they get has at least so many entries, and entries never
-# change. So one with room is appended to in place, a full one is copied to one twice as large.
+# Readers load the count, then the array, so their array has at least that many entries; entries never change. An array
+# with room can therefore be appended to in place. A full one is copied to one twice as large.
 cdef int memtable_add_tombstone(Memtable *memtable, const char *start, size_t start_size, const char *stop,
                                 size_t stop_size, uint64_t ts) noexcept nogil:
     cdef TombstoneArray *array
     cdef RangeTombstone *item
     cdef uint32_t count = memtable.tombstone_count
-    cdef uint32_t room = 2 * count if count else 4
+    cdef uint32_t capacity = 2 * count if count else 4
     cdef char *keys
     if start_size > UINT32_MAX or stop_size > UINT32_MAX:
         return fail(TOO_LARGE, "a key of 4 GiB or more", NULL, <uint64_t> NO_OFFSET)
     keys = <char *> malloc(start_size + stop_size + 1)
     if keys == NULL:
         return fail(NO_MEMORY, NULL, NULL, <uint64_t> NO_OFFSET)
-    if count == memtable.tombstone_room:
-        array = <TombstoneArray *> malloc(sizeof(TombstoneArray) + room * sizeof(RangeTombstone))
+    if count == memtable.tombstone_capacity:
+        array = <TombstoneArray *> malloc(sizeof(TombstoneArray) + capacity * sizeof(RangeTombstone))
         if array == NULL:
             free(keys)
             return fail(NO_MEMORY, NULL, NULL, <uint64_t> NO_OFFSET)
@@ -343,7 +343,7 @@ cdef int memtable_add_tombstone(Memtable *memtable, const char *start, size_t st
         if count:
             memcpy(array.items, memtable.tombstones, count * sizeof(RangeTombstone))
         memtable.tombstone_arrays = array
-        memtable.tombstone_room = room
+        memtable.tombstone_capacity = capacity
         store_ptr(<void **> &memtable.tombstones, array.items)
     memcpy(keys, start, start_size)
     memcpy(keys + start_size, stop, stop_size)
@@ -354,7 +354,7 @@ cdef int memtable_add_tombstone(Memtable *memtable, const char *start, size_t st
     item.stop_size = <uint32_t> stop_size
     item.ts = ts
     store_u32(&memtable.tombstone_count, count + 1)
-    _widen(memtable, ts)
+    _widen_ts_range(memtable, ts)
     return OK
 
 
@@ -404,7 +404,7 @@ cdef int memtable_restore_order(Memtable *memtable) noexcept nogil:
     return status
 
 
-# Links all levels anew, from front to back.
+# Relinks all levels, from front to back.
 cdef void _link_all(Memtable *memtable, const uint32_t *links, size_t count) noexcept nogil:
     cdef uint32_t *before = memtable.splice
     cdef uint32_t level
@@ -431,18 +431,18 @@ cdef void _link_all(Memtable *memtable, const uint32_t *links, size_t count) noe
 cdef struct NodeCursor:
     Cursor base                      # first, so that a NodeCursor is a Cursor
     Memtable *memtable
-    uint32_t here                    # the node; 0: on no entry
+    uint32_t current                 # the node; 0: on no entry
     uint32_t version
 
 
-# On a version of a node; none: at the end.
-cdef inline int _stand(NodeCursor *cursor, uint32_t here, uint32_t link) noexcept nogil:
+# Positions the cursor on a version of a node; node 0 is the end.
+cdef inline int _show(NodeCursor *cursor, uint32_t current, uint32_t link) noexcept nogil:
     cdef const Node *node
     cdef const Version *version
-    cursor.here = here
-    if here == 0:
+    cursor.current = current
+    if current == 0:
         return 0
-    node = node_at(cursor.memtable.arena, here)
+    node = node_at(cursor.memtable.arena, current)
     version = version_at(cursor.memtable.arena, link)
     cursor.version = link
     cursor.base.key = node_key(node)
@@ -454,52 +454,52 @@ cdef inline int _stand(NodeCursor *cursor, uint32_t here, uint32_t link) noexcep
     return 1
 
 
-cdef inline int _stand_on_newest(NodeCursor *cursor, uint32_t here) noexcept nogil:
-    return _stand(cursor, here, load_u32(&node_at(cursor.memtable.arena, here).newest) if here else 0)
+cdef inline int _show_newest(NodeCursor *cursor, uint32_t current) noexcept nogil:
+    return _show(cursor, current, load_u32(&node_at(cursor.memtable.arena, current).newest) if current else 0)
 
 
-# Found from behind: `here` may be the head, which is no entry.
-cdef inline int _stand_on_oldest(NodeCursor *cursor, uint32_t here) noexcept nogil:
-    if here == cursor.memtable.head:
-        return _stand(cursor, 0, 0)
-    return _stand(cursor, here, version_oldest(cursor.memtable.arena,
-                                               load_u32(&node_at(cursor.memtable.arena, here).newest)))
+# For backward moves: `current` may be the head, which is not an entry.
+cdef inline int _show_oldest(NodeCursor *cursor, uint32_t current) noexcept nogil:
+    if current == cursor.memtable.head:
+        return _show(cursor, 0, 0)
+    return _show(cursor, current, version_oldest(cursor.memtable.arena,
+                                                 load_u32(&node_at(cursor.memtable.arena, current).newest)))
 
 
 cdef int _seek_first(Cursor *self) noexcept nogil:
     cdef NodeCursor *cursor = <NodeCursor *> self
-    return _stand_on_newest(cursor, load_u32(&node_at(cursor.memtable.arena, cursor.memtable.head).next[0]))
+    return _show_newest(cursor, load_u32(&node_at(cursor.memtable.arena, cursor.memtable.head).next[0]))
 
 
-# The head when there is none.
+# Returns the head if the memtable is empty.
 cdef uint32_t _last_node(const Memtable *memtable) noexcept nogil:
-    cdef uint32_t here = memtable.head, link
+    cdef uint32_t current = memtable.head, link
     cdef int level = <int> load_u32(&memtable.height) - 1
     while level >= 0:
-        link = load_u32(&node_at(memtable.arena, here).next[level])
+        link = load_u32(&node_at(memtable.arena, current).next[level])
         if link:
-            here = link
+            current = link
         else:
             level -= 1
-    return here
+    return current
 
 
 cdef int _seek_last(Cursor *self) noexcept nogil:
     cdef NodeCursor *cursor = <NodeCursor *> self
-    return _stand_on_oldest(cursor, _last_node(cursor.memtable))
+    return _show_oldest(cursor, _last_node(cursor.memtable))
 
 
 cdef int _seek(Cursor *self, const char *key, size_t key_size) noexcept nogil:
     cdef uint32_t before[MEMTABLE_MAX_HEIGHT]
     cdef NodeCursor *cursor = <NodeCursor *> self
-    return _stand_on_newest(cursor, _search(cursor.memtable, key, key_size, before))
+    return _show_newest(cursor, _search(cursor.memtable, key, key_size, before))
 
 
 cdef int _seek_before(Cursor *self, const char *key, size_t key_size) noexcept nogil:
     cdef uint32_t before[MEMTABLE_MAX_HEIGHT]
     cdef NodeCursor *cursor = <NodeCursor *> self
     _search(cursor.memtable, key, key_size, before)
-    return _stand_on_oldest(cursor, before[0])
+    return _show_oldest(cursor, before[0])
 
 
 cdef int _next_key(Cursor *self) noexcept nogil:
@@ -507,36 +507,36 @@ cdef int _next_key(Cursor *self) noexcept nogil:
     cdef const char *arena = cursor.memtable.arena
     cdef const Node *node
     cdef uint32_t link
-    if cursor.here == 0:
+    if cursor.current == 0:
         return 0
-    link = load_u32(&node_at(arena, cursor.here).next[0])
+    link = load_u32(&node_at(arena, cursor.current).next[0])
     if link:                         # two steps ahead: a node, and the version of the node before it
         node = node_at(arena, relaxed_u32(&node_at(arena, link).next[0]))
         prefetch(version_at(arena, relaxed_u32(&node.newest)))
         prefetch(node_at(arena, relaxed_u32(&node.next[0])))
-    return _stand_on_newest(cursor, link)
+    return _show_newest(cursor, link)
 
 
 cdef int _next(Cursor *self) noexcept nogil:
     cdef NodeCursor *cursor = <NodeCursor *> self
     cdef uint32_t older
-    if cursor.here == 0:
+    if cursor.current == 0:
         return 0
     older = version_older(cursor.memtable.arena, cursor.version)
-    return _stand(cursor, cursor.here, older) if older else _next_key(self)
+    return _show(cursor, cursor.current, older) if older else _next_key(self)
 
 
-# Links lead down and forward only. The version above is found from the top, the key before by a search from the head.
+# Links only lead to older versions and later keys, so this searches from the newest version or from the head.
 cdef int _previous(Cursor *self) noexcept nogil:
     cdef NodeCursor *cursor = <NodeCursor *> self
     cdef const char *arena = cursor.memtable.arena
     cdef uint32_t newest
-    if cursor.here == 0:
+    if cursor.current == 0:
         return 0
-    newest = load_u32(&node_at(arena, cursor.here).newest)
+    newest = load_u32(&node_at(arena, cursor.current).newest)
     if version_at(arena, newest).ts <= self.ts:
         return _seek_before(self, self.key, self.key_size)
-    return _stand(cursor, cursor.here, version_above(arena, newest, self.ts))
+    return _show(cursor, cursor.current, version_above(arena, newest, self.ts))
 
 
 cdef void _free(Cursor *self) noexcept nogil:
@@ -562,7 +562,7 @@ cdef Cursor *memtable_cursor(Memtable *memtable) noexcept nogil:
     return &cursor.base
 
 
-# ---- the Python face
+# ---- Python interface
 
 @cython.final
 cdef class MemtableHandle:
@@ -587,12 +587,12 @@ cdef class MemtableHandle:
         return handle
 
     def is_shared(self):
-        """Whether anyone else (a view, perhaps one that only a scan still holds) refers to the memtable."""
+        """Whether anything else refers to the memtable: a view, perhaps one that only a scan still holds."""
         return relaxed_u32(&self.memtable.references) > 1
 
     @property
     def first_value_file(self):
-        """Smallest number of a value file it points into; the largest number there is when it points into none."""
+        """The smallest number of a value file that it points into; the largest possible number if there is none."""
         return self.memtable.first_value_file
 
     def insert(self, bytes key not None, uint64_t ts, int kind, bytes value not None):
@@ -610,10 +610,10 @@ cdef class MemtableHandle:
 
     def get(self, bytes key not None, uint64_t snapshot):
         """(kind, ts, value) of the newest version not after `snapshot`, or None."""
-        cdef VersionRef found
-        if not memtable_get(self.memtable, key, len(key), key_hash(<const char *> key, len(key)), snapshot, &found):
+        cdef VersionRef version
+        if not memtable_get(self.memtable, key, len(key), key_hash(<const char *> key, len(key)), snapshot, &version):
             return None
-        return found.kind, found.ts, found.value[:found.value_size]
+        return version.kind, version.ts, version.value[:version.value_size]
 
     def scan(self, bytes start=None, bint reverse=False):
         """All (key, ts, kind, value) from the first key >= `start`; reversed: from the last key < `start`."""
@@ -637,7 +637,7 @@ cdef class MemtableHandle:
         return entries
 
     def defer_order(self):
-        """Let inserts only append until `restore_order`; no cursor and no old snapshot until then."""
+        """Let inserts only append until `restore_order`; cursors and old snapshots cannot read it until then."""
         memtable_defer_order(self.memtable)
 
     def restore_order(self):

@@ -1,13 +1,13 @@
-# A memtable's nodes, one for each key, and the versions that hang from them (memtable.pyx, memtable_sort.pyx).
+# A memtable's nodes, one for each key, and their versions (memtable.pyx, memtable_sort.pyx).
 #
 #   node        newest | hash_next | shape | next[height] | key | pad to 8
 #   version     ts | value_size | depth_and_kind | value | pad to 8
 #   a newer one, with its links before it:    older | jump | ts | ...
 #
-# Links are offsets in the arena divided by 8, 0 = none. Of what is reachable only a node's links change.
+# Links are offsets in the arena divided by 8, 0 = none. Once reachable, only a node's links change.
 #
-# The versions of a key are a stack, and `jump` leads from each to one far below it, so that any is found in a
-# logarithm of steps (Myers, "An applicative random-access stack", Information Processing Letters 1983).
+# The versions of a key are a stack, and `jump` leads from each to one far below it, so that a search takes a
+# logarithmic number of steps (Myers, "An applicative random-access stack", Information Processing Letters 1983).
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcmp
@@ -30,9 +30,9 @@ cdef struct Node:
 cdef struct Version:
     uint64_t ts
     uint32_t value_size
-    uint32_t depth_and_kind          # depth << 2 | kind; depth: how many are older
+    uint32_t depth_and_kind          # depth << 2 | kind; depth: the number of older versions
 
-cdef struct VersionLinks:            # of one whose depth is not 0
+cdef struct VersionLinks:            # stored before each version whose depth is not 0
     uint32_t older
     uint32_t jump
 
@@ -77,12 +77,12 @@ cdef inline uint32_t version_older(const char *arena, uint32_t link) noexcept no
     cdef const Version *version = version_at(arena, link)
     return version_links(version).older if version_depth(version) else 0
 
-# One far older; of the oldest, itself.
+# A much older version; the oldest jumps to itself.
 cdef inline uint32_t version_jump(const char *arena, uint32_t link) noexcept nogil:
     cdef const Version *version = version_at(arena, link)
     return version_links(version).jump if version_depth(version) else link
 
-# Where a version on top of this one jumps.
+# The jump target for a version pushed on top of this one.
 cdef inline uint32_t version_jump_from_above(const char *arena, uint32_t link) noexcept nogil:
     cdef uint32_t jump = version_jump(arena, link), far = version_jump(arena, jump)
     cdef uint32_t middle = version_depth(version_at(arena, jump))
@@ -95,7 +95,7 @@ cdef inline uint32_t version_oldest(const char *arena, uint32_t link) noexcept n
         link = version_jump(arena, link)
     return link
 
-# From `link` down, the newest that `snapshot` sees; 0: none.
+# The newest version that `snapshot` sees, from `link` down; 0: none.
 cdef inline uint32_t version_visible(const char *arena, uint32_t link, uint64_t snapshot) noexcept nogil:
     cdef uint32_t jump
     while link and version_at(arena, link).ts > snapshot:
@@ -103,7 +103,7 @@ cdef inline uint32_t version_visible(const char *arena, uint32_t link, uint64_t 
         link = jump if version_at(arena, jump).ts > snapshot and jump != link else version_older(arena, link)
     return link
 
-# From `link` down, the oldest that is newer than `ts`, as `link` is.
+# The oldest version newer than `ts`, from `link` down. `link` itself must be newer than `ts`.
 cdef inline uint32_t version_above(const char *arena, uint32_t link, uint64_t ts) noexcept nogil:
     cdef uint32_t jump, older
     while True:

@@ -15,10 +15,10 @@ cdef struct ReadCursor:
     uint32_t value_size
     uint64_t ts
     int kind                         # KIND_PUT or KIND_POINTER
-    DeadKeys dead                    # the keys without a row that it passes; the caller sets the gaps it may jump
+    DeadKeys dead                    # the dead keys passed; the caller sets the gaps that may be skipped
     uint64_t watermark_ts            # set by the caller: older versions are not rows (watermarks.pxd)
 
-# Takes over `source`; borrows the tombstones (they must outlive it). Bounds are copied: start
+# Takes ownership of `source`; borrows the tombstones (they must outlive it). Bounds are copied: start
 # inclusive, stop exclusive, NULL = open.
 cdef ReadCursor *read_cursor_new(Cursor *source, uint64_t snapshot, const RangeTombstone *tombstones,
                                  size_t tombstone_count, const char *start, size_t start_size,

@@ -6,8 +6,8 @@ no row when that is a delete or is older than a range tombstone with ts <= s ove
     going forward      a@9 a@7 [a@5] a@3 a@1 b@8 ...       s = 6: step over what is newer than s,
     going backward     ... z@8 a@1 a@3 [a@5] a@7 a@9       skip what is older, and the other way round
 
-A key written thousands of times must not cost thousands of steps: going forward each source leaves it in one move,
-next_key; else, after STEPS_BEFORE_SEEK steps over one key, both directions seek past it.
+A key written thousands of times must not cost thousands of steps: going forward, each source skips it with one
+call of next_key. Otherwise the cursor seeks past the key after STEPS_BEFORE_SEEK steps, in either direction.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -25,7 +25,7 @@ from .watermarks cimport Watermarks, watermarks_add
 
 cdef enum:
     STEPS_BEFORE_SEEK = 8
-    FIRST_SETTLE_STEPS = 16
+    FIRST_SEARCH_STEPS = 16
     WATERMARK_ROWS = 1000            # shorter scans gain too little from a watermark
 
 
@@ -43,14 +43,14 @@ cdef uint64_t covering_tombstone(const RangeTombstone *tombstones, size_t count,
     return newest
 
 
-cdef enum Where:
+cdef enum SourceState:
     NOT_STARTED = 2                  # 1, 0, < 0: what the source's last move returned
 
 cdef struct Reader:                  # what a ReadCursor * points to
     ReadCursor row
     Cursor *source
     uint64_t snapshot
-    RangeTombstone *tombstones       # those that this snapshot sees and these bounds meet; strings borrowed
+    RangeTombstone *tombstones       # those visible at the snapshot that overlap the bounds; keys borrowed
     size_t tombstone_count
     char *start                      # NULL: open
     char *stop
@@ -58,10 +58,10 @@ cdef struct Reader:                  # what a ReadCursor * points to
     size_t stop_size
     uint64_t stop_word               # its first 8 bytes
     bint reverse
-    int where
+    int source_state
     uint64_t row_count
     uint64_t oldest_ts               # of its rows so far
-    OwnedBytes key                   # of the key being looked at, with room for one byte more
+    OwnedBytes key                   # a copy of the current key
     OwnedBytes value                 # reverse only: its best version so far
 
 
@@ -69,8 +69,8 @@ cdef inline bint _same_key(const Reader *reader) noexcept nogil:
     return owned_equals(&reader.key, reader.source.key, reader.source.key_size)
 
 
-cdef int _pass_key(Reader *reader) noexcept nogil:
-    """Moves backward beyond all versions of the held key."""
+cdef int _skip_key_backward(Reader *reader) noexcept nogil:
+    """Moves backward past all versions of `reader.key`."""
     cdef Cursor *source = reader.source
     cdef int moved, step
     for step in range(STEPS_BEFORE_SEEK):
@@ -80,14 +80,14 @@ cdef int _pass_key(Reader *reader) noexcept nogil:
     return source.seek_before(source, reader.key.data, reader.key.size)
 
 
-cdef int _settle(Reader *reader) noexcept nogil:
-    """Stands the source on the version of the held key that the snapshot sees; 0 when there is none.
+cdef int _seek_visible(Reader *reader) noexcept nogil:
+    """Moves the source to the version of `reader.key` that the snapshot sees; 0 if there is none.
 
-    There may be many newer versions than that one, or many older, so it looks from both ends of the
-    key in turn, each time four times as far: the cost is that of the shorter side.
+    There may be many newer versions or many older ones, so the search alternates between both ends of the key, going
+    four times as far in each round. Its cost is that of the shorter side.
     """
     cdef Cursor *source = reader.source
-    cdef size_t step, steps = FIRST_SETTLE_STEPS
+    cdef size_t step, steps = FIRST_SEARCH_STEPS
     cdef int moved
     while True:
         moved = source.seek(source, reader.key.data, reader.key.size)
@@ -103,7 +103,7 @@ cdef int _settle(Reader *reader) noexcept nogil:
         for step in range(steps):
             if moved != 1:
                 return moved
-            if source.ts > reader.snapshot:      # met at the latest at the key's newest version, seen above
+            if source.ts > reader.snapshot:      # true at the latest for the key's newest version, as seen above
                 return 0 if step == 0 else source.next(source)
             moved = source.previous(source)
         steps *= 4
@@ -116,9 +116,9 @@ cdef inline bint _is_row(const Reader *reader, const char *key, size_t key_size,
 
 
 cdef inline int _skip_newer(Reader *reader) noexcept nogil:
-    """From a key's newest version, which the snapshot does not see, to the one it sees or to another key.
+    """Moves from a key's newest version, which the snapshot does not see, to the visible one or to the next key.
 
-    1: stands on a version that may be seen or on another key's newest; else as a move.
+    Returns what a move does. After 1, the source is on a visible version or on the next key's newest.
     """
     cdef Cursor *source = reader.source
     cdef int moved, step
@@ -128,7 +128,7 @@ cdef inline int _skip_newer(Reader *reader) noexcept nogil:
         moved = source.next(source)
         if moved != 1 or source.ts <= reader.snapshot or not _same_key(reader):
             return moved
-    moved = _settle(reader)
+    moved = _seek_visible(reader)
     if moved != 0:
         return moved
     return source.seek(source, key_after(&reader.key), reader.key.size + 1)
@@ -136,19 +136,19 @@ cdef inline int _skip_newer(Reader *reader) noexcept nogil:
 
 cdef int _next_forward(Reader *reader) noexcept nogil:
     cdef Cursor *source = reader.source
-    if reader.where == NOT_STARTED:
+    if reader.source_state == NOT_STARTED:
         if reader.start != NULL:
-            reader.where = source.seek(source, reader.start, reader.start_size)
+            reader.source_state = source.seek(source, reader.start, reader.start_size)
         else:
-            reader.where = source.seek_first(source)
-    elif reader.where == 1:                      # on the row given last
-        reader.where = source.next_key(source)
-    while reader.where == 1:
+            reader.source_state = source.seek_first(source)
+    elif reader.source_state == 1:               # on the row returned last
+        reader.source_state = source.next_key(source)
+    while reader.source_state == 1:
         if key_word(source.key, source.key_size) >= reader.stop_word and reader.stop != NULL and compare_keys(
                 source.key, source.key_size, reader.stop, reader.stop_size) >= 0:
-            reader.where = 0
+            reader.source_state = 0
         elif source.ts > reader.snapshot:
-            reader.where = _skip_newer(reader)
+            reader.source_state = _skip_newer(reader)
         elif _is_row(reader, source.key, source.key_size, source.ts, source.kind):
             reader.row.key = source.key
             reader.row.value = source.value
@@ -160,64 +160,64 @@ cdef int _next_forward(Reader *reader) noexcept nogil:
                 dead_keys_end(&reader.row.dead, source.key, source.key_size, False)
             return 1
         elif dead_keys_add(&reader.row.dead, source.key, source.key_size, False):
-            reader.where = source.seek(source, reader.row.dead.edge.data, reader.row.dead.edge.size)
+            reader.source_state = source.seek(source, reader.row.dead.edge.data, reader.row.dead.edge.size)
         else:
-            reader.where = source.next_key(source)
-    if reader.where == 0 and reader.stop != NULL:
+            reader.source_state = source.next_key(source)
+    if reader.source_state == 0 and reader.stop != NULL:
         dead_keys_end(&reader.row.dead, reader.stop, reader.stop_size, False)
-    return reader.where
+    return reader.source_state
 
 
-cdef inline int _hold_version(Reader *reader) noexcept nogil:
+cdef inline int _copy_version(Reader *reader) noexcept nogil:
     reader.row.ts = reader.source.ts
     reader.row.kind = reader.source.kind
     return owned_set(&reader.value, reader.source.value, reader.source.value_size)
 
 
 cdef int _key_backward(Reader *reader) noexcept nogil:
-    """From the oldest version of a key over all its versions; the one the snapshot sees is held.
+    """Passes all versions of a key, starting at the oldest, and copies the one that the snapshot sees.
 
-    1: there is one, 0: none, < 0: status. `where` tells where the source stands: on the key before.
+    1: there is one, 0: none, < 0: status. The source ends on the previous key, as `source_state` reports.
     """
     cdef Cursor *source = reader.source
-    cdef int step, found = 0
+    cdef int step, visible = 0
     if owned_set(&reader.key, source.key, source.key_size) < 0:
         return NO_MEMORY
     for step in range(STEPS_BEFORE_SEEK):
         if source.ts > reader.snapshot:          # and so are all that follow
-            reader.where = _pass_key(reader)
-            return reader.where if reader.where < 0 else found
-        if _hold_version(reader) < 0:
+            reader.source_state = _skip_key_backward(reader)
+            return reader.source_state if reader.source_state < 0 else visible
+        if _copy_version(reader) < 0:
             return NO_MEMORY
-        found = 1
-        reader.where = source.previous(source)
-        if reader.where < 0:
-            return reader.where
-        if reader.where == 0 or not _same_key(reader):
+        visible = 1
+        reader.source_state = source.previous(source)
+        if reader.source_state < 0:
+            return reader.source_state
+        if reader.source_state == 0 or not _same_key(reader):
             return 1
-    found = _settle(reader)
-    if found < 0 or (found == 1 and _hold_version(reader) < 0):
-        return found if found < 0 else NO_MEMORY
-    reader.where = source.seek_before(source, reader.key.data, reader.key.size)
-    return reader.where if reader.where < 0 else found
+    visible = _seek_visible(reader)
+    if visible < 0 or (visible == 1 and _copy_version(reader) < 0):
+        return visible if visible < 0 else NO_MEMORY
+    reader.source_state = source.seek_before(source, reader.key.data, reader.key.size)
+    return reader.source_state if reader.source_state < 0 else visible
 
 
 cdef int _next_backward(Reader *reader) noexcept nogil:
     cdef Cursor *source = reader.source
-    cdef int found
-    if reader.where == NOT_STARTED:
+    cdef int visible
+    if reader.source_state == NOT_STARTED:
         if reader.stop != NULL:
-            reader.where = source.seek_before(source, reader.stop, reader.stop_size)
+            reader.source_state = source.seek_before(source, reader.stop, reader.stop_size)
         else:
-            reader.where = source.seek_last(source)
-    while reader.where == 1:
+            reader.source_state = source.seek_last(source)
+    while reader.source_state == 1:
         if reader.start != NULL and compare_keys(source.key, source.key_size, reader.start, reader.start_size) < 0:
-            reader.where = 0
+            reader.source_state = 0
             break
-        found = _key_backward(reader)
-        if found < 0:
-            reader.where = found
-        elif found == 1 and _is_row(reader, reader.key.data, reader.key.size, reader.row.ts, reader.row.kind):
+        visible = _key_backward(reader)
+        if visible < 0:
+            reader.source_state = visible
+        elif visible == 1 and _is_row(reader, reader.key.data, reader.key.size, reader.row.ts, reader.row.kind):
             reader.row.key = reader.key.data
             reader.row.key_size = <uint32_t> reader.key.size
             reader.row.value = reader.value.data
@@ -226,14 +226,14 @@ cdef int _next_backward(Reader *reader) noexcept nogil:
                 dead_keys_end(&reader.row.dead, reader.key.data, reader.key.size, True)
             return 1
         elif dead_keys_add(&reader.row.dead, reader.key.data, reader.key.size, True):
-            reader.where = source.seek_before(source, reader.row.dead.edge.data, reader.row.dead.edge.size)
-    if reader.where == 0 and reader.start != NULL:
+            reader.source_state = source.seek_before(source, reader.row.dead.edge.data, reader.row.dead.edge.size)
+    if reader.source_state == 0 and reader.start != NULL:
         dead_keys_end(&reader.row.dead, reader.start, reader.start_size, True)
-    return reader.where
+    return reader.source_state
 
 
 cdef int _copy_tombstones(Reader *reader, const RangeTombstone *tombstones, size_t count) noexcept nogil:
-    cdef const RangeTombstone *one
+    cdef const RangeTombstone *tombstone
     cdef size_t i
     if count == 0:
         return 0
@@ -241,12 +241,13 @@ cdef int _copy_tombstones(Reader *reader, const RangeTombstone *tombstones, size
     if reader.tombstones == NULL:
         return NO_MEMORY
     for i in range(count):
-        one = tombstones + i
-        if (one.ts <= reader.snapshot
-                and (reader.stop == NULL or compare_keys(one.start, one.start_size, reader.stop, reader.stop_size) < 0)
-                and (reader.start == NULL or compare_keys(reader.start, reader.start_size, one.stop,
-                                                          one.stop_size) < 0)):
-            reader.tombstones[reader.tombstone_count] = one[0]
+        tombstone = tombstones + i
+        if (tombstone.ts <= reader.snapshot
+                and (reader.stop == NULL
+                     or compare_keys(tombstone.start, tombstone.start_size, reader.stop, reader.stop_size) < 0)
+                and (reader.start == NULL
+                     or compare_keys(reader.start, reader.start_size, tombstone.stop, tombstone.stop_size) < 0)):
+            reader.tombstones[reader.tombstone_count] = tombstone[0]
             reader.tombstone_count += 1
     return 0
 
@@ -266,7 +267,7 @@ cdef ReadCursor *read_cursor_new(Cursor *source, uint64_t snapshot, const RangeT
     reader.source = source
     reader.snapshot = reader.oldest_ts = reader.row.dead.snapshot = snapshot
     reader.reverse = reverse
-    reader.where = NOT_STARTED
+    reader.source_state = NOT_STARTED
     if stop != NULL:
         reader.stop_word = bound_word(stop, stop_size)
     if start != NULL and stop != NULL:

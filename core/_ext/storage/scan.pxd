@@ -30,21 +30,22 @@ cdef class Scan:
     cdef uint64_t remaining          # of the limit
     cdef bint is_filling             # a thread is inside refill(), perhaps without the GIL
     cdef bint is_at_end              # no refill will bring more rows
-    cdef WriteSet *own               # of the owner: what it has in the range; NULL: nothing
+    cdef WriteSet *own               # the transaction's writes; NULL if none is in the range
     cdef uint64_t own_sequence       # its last write when the scan began
     cdef object owner                # snapshot or transaction that must stay open; None for a keyspace
     cdef int refill(self) except -1
-    # Goes over so many rows at most, without a look at them: how many there were. The last is the cursor's then.
+    # Skips up to `count` rows without copying them, and returns how many. The cursor is then on the last of them.
     cdef int64_t skip_rows(self, uint64_t count) except -1
     cdef object take_row(self)
     cdef int fill(self) noexcept nogil
     cdef int append_row(self) noexcept nogil
     cdef void learn_gap(self) noexcept nogil
-    cdef void set_own_writes(self, WriteSet *own) noexcept nogil         # as `own`; before the first row
+    cdef void set_own_writes(self, WriteSet *own) noexcept nogil         # before the first row
     cdef void release(self) noexcept
     cdef int gather(self) noexcept nogil
 
 # Starts a scan of [start, stop) in the keyspace of `prefix` at `snapshot` (0: the newest). `extra` (NULL
-# or owned by the scan from here on) is a further, newest source; `hidden` are further tombstones.
+# or owned by the scan from here on) is an additional source, newer than all others.
 cdef Scan open_scan(Engine engine, uint8_t prefix, object start, object stop, bint reverse, object limit,
-                    uint64_t snapshot, Cursor *extra, const RangeTombstone *hidden, size_t hidden_count)
+                    uint64_t snapshot, Cursor *extra, const RangeTombstone *extra_tombstones,
+                    size_t extra_tombstone_count)

@@ -6,4 +6,4 @@ class Scan(Iterator[tuple[bytes, bytes]]):
 
     def __next__(self) -> tuple[bytes, bytes]: ...
     def close(self) -> None:
-        """Gives back what the scan holds; it is at its end then."""
+        """Releases the scan's resources and ends it."""

@@ -2,8 +2,8 @@
 
     view, pinned --> a cursor for each source --> merge --> read cursor --> buffer of rows --> (key, value)
 
-A bufferful at a time: few rows at first, for scans of a handful, then more and more. What a scan sees is what
-its view and its timestamp say; both are taken when it begins.
+Rows are buffered in batches, which start small for the sake of short scans, and then grow. A scan's view and timestamp
+decide what it sees; both are taken when it begins.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_FromStringAndSize
@@ -30,13 +30,13 @@ from .watermarks cimport watermarks_find
 
 cdef enum:
     SCAN_FIRST_ROWS = 24
-    SCAN_MOST_ROWS = 512
+    SCAN_MAX_ROWS = 512
     SCAN_BUFFER_BYTES = 262144       # a refill stops when it holds this much
     SCAN_CACHED_BLOCKS = 64          # blocks a scan may add to the cache
     SCAN_READAHEAD_BYTES = 131072
 
 
-@cython.no_gc_clear                  # its end needs the engine, also inside a dying cycle
+@cython.no_gc_clear                  # __dealloc__ needs the engine, even when a cycle is collected
 cdef class Scan:
     """Iterator of (key, value) in key order; made by `scan()`. It sees the rows of the moment it began."""
 
@@ -58,7 +58,7 @@ cdef class Scan:
         self.tombstones = NULL
 
     def close(self):
-        """Gives back what the scan holds; it is at its end then."""
+        """Releases the scan's resources and ends it."""
         if self.is_filling:
             raise ValueError("the scan is being read by another thread")
         self.is_at_end = True
@@ -69,7 +69,7 @@ cdef class Scan:
         return self
 
     def __next__(self):
-        if self.is_filling:                                 # rows and buffer move under its hands
+        if self.is_filling:                                 # a refill may reallocate rows and buffer
             raise ValueError("the scan is being read by another thread")
         if self.row_next == self.row_count:
             if self.is_at_end or self.refill() == 0:
@@ -92,7 +92,7 @@ cdef class Scan:
         return pair
 
     cdef int append_row(self) noexcept nogil:
-        """Copies the cursor's row behind the others; 0, or a status."""
+        """Appends the cursor's row to the buffer. Returns 0 or a status."""
         cdef ReadCursor *cursor = self.cursor
         cdef Row *row = &self.rows[self.row_count]
         cdef ValuePointer pointer
@@ -125,7 +125,7 @@ cdef class Scan:
         return 0
 
     cdef int fill(self) noexcept nogil:
-        """Rows until the goal or the buffer's size is reached; inside the guard, without the GIL."""
+        """Appends rows up to `row_goal` or the buffer's limit. Runs inside the guard, without the GIL."""
         cdef int moved
         cdef int status = self.engine.check_usable()
         if status < 0:
@@ -151,19 +151,19 @@ cdef class Scan:
         self.cursor.dead.gaps = own.gaps
 
     cdef void learn_gap(self) noexcept nogil:
-        """The reader went over many keys without a row: the next one need not."""
+        """Records the dead keys that the cursor has passed as a gap, which later scans can skip."""
         cdef DeadKeys *dead = &self.cursor.dead
         dead.is_new = False
         if self.own == NULL:
             self.engine.learn_gap(dead)
-        elif self.own.last_sequence == self.own_sequence:    # else there may be something by now
+        elif self.own.last_sequence == self.own_sequence:    # otherwise the range may have been written since
             if self.own.gaps == NULL:
                 self.own.gaps = gaps_new()
             if self.own.gaps != NULL:
                 gaps_add(self.own.gaps, &dead.start, &dead.stop, dead.snapshot)
 
     cdef int gather(self) noexcept nogil:
-        """The next rows instead of those that are there: how many, or a status. `is_filling` keeps others away."""
+        """Replaces the buffered rows by the next; returns their number or a status. The caller sets `is_filling`."""
         cdef uint32_t token
         cdef int status
         cdef Row *grown
@@ -179,7 +179,7 @@ cdef class Scan:
         if is_first and self.cursor.dead.is_new and status == 0:       # a long scan has other costs
             self.learn_gap()
         guard_exit(self.engine.guard, token)
-        if self.row_goal < SCAN_MOST_ROWS:
+        if self.row_goal < SCAN_MAX_ROWS:
             self.row_goal *= 2
         if status < 0:
             self.row_count = 0
@@ -188,7 +188,7 @@ cdef class Scan:
         return self.row_count
 
     cdef int refill(self) except -1:
-        """Returns how many rows are there now."""
+        """Returns the number of rows now in the buffer."""
         cdef int status
         if self.is_filling:
             raise ValueError("the scan is being read by another thread")
@@ -205,11 +205,11 @@ cdef class Scan:
         return status
 
     cdef int64_t skip_rows(self, uint64_t count) except -1:
-        cdef uint64_t passed = 0
+        cdef uint64_t skipped = 0
         cdef uint32_t token
         cdef int moved = 1
         if self.is_filling or self.row_next != self.row_count:
-            raise ValueError("rows that were gathered are passed first")
+            raise ValueError("rows cannot be skipped while the scan has buffered rows or is being read")
         if self.owner is not None:
             self.owner.check_open()
         count = min(count, self.remaining)
@@ -219,15 +219,15 @@ cdef class Scan:
             moved = 0 if self.is_at_end else self.engine.check_usable()
             if moved == 0 and not self.is_at_end:
                 moved = 1
-            while moved == 1 and passed < count:
+            while moved == 1 and skipped < count:
                 moved = read_cursor_next(self.cursor)
-                passed += moved == 1
+                skipped += moved == 1
             guard_exit(self.engine.guard, token)
         self.is_filling = False
-        self.remaining -= passed
+        self.remaining -= skipped
         if moved <= 0:
             self.is_at_end = True
-        return raise_status(moved) if moved < 0 else <int64_t> passed
+        return raise_status(moved) if moved < 0 else <int64_t> skipped
 
 
 cdef int pin_view(Engine engine, Scan scan, uint64_t *snapshot) noexcept nogil:
@@ -249,15 +249,15 @@ cdef int pin_view(Engine engine, Scan scan, uint64_t *snapshot) noexcept nogil:
     return status
 
 
-cdef int scan_sources(Scan scan, Cursor *extra, const RangeTombstone *hidden, size_t hidden_count, Key *start,
-                      Key *stop, bint reverse, uint64_t snapshot, bint small) noexcept nogil:
-    """Builds the cursor stack of a scan; takes over `extra` whatever happens."""
+cdef int scan_sources(Scan scan, Cursor *extra, const RangeTombstone *extra_tombstones, size_t extra_tombstone_count,
+                      Key *start, Key *stop, bint reverse, uint64_t snapshot, bint is_short) noexcept nogil:
+    """Builds the cursor stack of a scan; takes ownership of `extra`, even on failure."""
     cdef size_t limit = view_source_limit(scan.view) + 1
     cdef Cursor **sources = <Cursor **> malloc(limit * sizeof(Cursor *))
     cdef Cursor *merged
     cdef RangeTombstone *grown
     cdef size_t tombstone_count = 0
-    cdef int count = 0, at = 0
+    cdef int count = 0, extra_count = 0
     cdef uint64_t watermark_ts = watermarks_find(&scan.engine.watermarks, start.data, start.size, stop.data, stop.size,
                                                  snapshot)
     if watermark_ts <= load_u64(&scan.engine.gc_floor_ts):   # read after the view: it covers the view's compactions
@@ -268,25 +268,26 @@ cdef int scan_sources(Scan scan, Cursor *extra, const RangeTombstone *hidden, si
         return fail(NO_MEMORY, "scan", NULL, <uint64_t> NO_OFFSET)
     if extra != NULL:
         sources[0] = extra
-        at = 1
+        extra_count = 1
     count = view_sources(scan.view, start.data, start.size, stop.data, stop.size, watermark_ts, SCAN_CACHED_BLOCKS,
-                         0 if small else SCAN_READAHEAD_BYTES, sources + at)
+                         0 if is_short else SCAN_READAHEAD_BYTES, sources + extra_count)
     if count >= 0 and view_tombstones(scan.view, &scan.tombstones, &tombstone_count) < 0:
         count = NO_MEMORY
-    if count >= 0 and hidden_count:
-        grown = <RangeTombstone *> realloc(scan.tombstones, (tombstone_count + hidden_count) * sizeof(RangeTombstone))
+    if count >= 0 and extra_tombstone_count:
+        grown = <RangeTombstone *> realloc(scan.tombstones,
+                                           (tombstone_count + extra_tombstone_count) * sizeof(RangeTombstone))
         if grown == NULL:
             count = NO_MEMORY
         else:
-            memcpy(&grown[tombstone_count], hidden, hidden_count * sizeof(RangeTombstone))
+            memcpy(&grown[tombstone_count], extra_tombstones, extra_tombstone_count * sizeof(RangeTombstone))
             scan.tombstones = grown
-            tombstone_count += hidden_count
+            tombstone_count += extra_tombstone_count
     if count < 0:
         if extra != NULL:
             extra.free(extra)
         free(sources)
         return count
-    merged = merge_cursor(sources, count + at)
+    merged = merge_cursor(sources, count + extra_count)
     free(sources)
     if merged == NULL:
         return fail(NO_MEMORY, "scan", NULL, <uint64_t> NO_OFFSET)
@@ -295,13 +296,14 @@ cdef int scan_sources(Scan scan, Cursor *extra, const RangeTombstone *hidden, si
     if scan.cursor == NULL:
         return fail(NO_MEMORY, "scan", NULL, <uint64_t> NO_OFFSET)
     scan.cursor.watermark_ts = watermark_ts
-    if at == 0 and hidden_count == 0:
+    if extra_count == 0 and extra_tombstone_count == 0:
         scan.cursor.dead.gaps = scan.engine.gaps
     return 0
 
 
 cdef Scan open_scan(Engine engine, uint8_t prefix, object start, object stop, bint reverse, object limit,
-                    uint64_t snapshot, Cursor *extra, const RangeTombstone *hidden, size_t hidden_count):
+                    uint64_t snapshot, Cursor *extra, const RangeTombstone *extra_tombstones,
+                    size_t extra_tombstone_count):
     cdef Scan scan = Scan.__new__(Scan)
     cdef Key low, high
     cdef int status
@@ -314,14 +316,14 @@ cdef Scan open_scan(Engine engine, uint8_t prefix, object start, object stop, bi
             raise ValueError("limit must not be negative")
         scan.remaining = limit
     scan.row_goal = SCAN_FIRST_ROWS
-    if limit is not None and limit < SCAN_MOST_ROWS:
+    if limit is not None and limit < SCAN_MAX_ROWS:
         scan.row_goal = limit if limit else 1
     try:
         bound_build(&low, prefix, start, False)
         bound_build(&high, prefix, stop, True)
         status = pin_view(engine, scan, &snapshot)
         if status == 0:
-            status = scan_sources(scan, extra, hidden, hidden_count, &low, &high, reverse, snapshot,
+            status = scan_sources(scan, extra, extra_tombstones, extra_tombstone_count, &low, &high, reverse, snapshot,
                                   limit is not None and limit <= 1000)
             extra = NULL
     finally:

@@ -12,18 +12,18 @@ class TableScan:
 
     def __init__(self, tables: Iterable[TableHandle], fill_cache: int = 0, readahead_bytes: int = 0) -> None: ...
     def first(self) -> _Entry | None:
-        """To the first entry."""
+        """Moves to the first entry."""
     def last(self) -> _Entry | None:
-        """To the last entry."""
+        """Moves to the last entry."""
     def seek(self, key: bytes) -> _Entry | None:
-        """To the first entry whose key is `key` or after it."""
+        """Moves to the first entry whose key is `key` or after it."""
     def seek_before(self, key: bytes) -> _Entry | None:
-        """To the last entry whose key is before `key`."""
+        """Moves to the last entry whose key is before `key`."""
     def next(self) -> _Entry | None:
-        """To the entry after the current one."""
+        """Moves to the entry after the current one."""
     def next_key(self) -> _Entry | None:
-        """To the first entry of the next key."""
+        """Moves to the first entry of the next key."""
     def previous(self) -> _Entry | None:
-        """To the entry before the current one."""
+        """Moves to the entry before the current one."""
     def run(self, start: bytes | None = None, reverse: bool = False) -> Iterator[_Entry]:
         """Iterate from the first entry >= `start`, or backwards from the last < `start`."""

@@ -5,11 +5,11 @@
           ^ one frame held, decoded view of it in the cursor
 
 A block's common prefix is copied into the key buffer when the cursor enters the block; a step inside
-the block copies the suffix behind it and no more.
+the block copies only the suffix after it.
 
-Blocks come from the cache where they are in it. Others are put there while the budget `fill_cache`
-lasts; after that they are private, so that a long scan leaves the cache as it was. Such scans go
-through a window: when a block is entered next to the last one, what follows it is read along.
+Blocks come from the cache if possible. Others are added to it while the budget `fill_cache` lasts;
+after that they are private, so that a long scan leaves the cache as it was. Such scans read ahead:
+when the cursor enters a block adjacent to the last one, it reads the next blocks into a window, too.
 
 A search goes top index -> partition -> block. Keys in the indexes may be cut short (table_writer.pyx
 tells why that is safe), so the block found may be one too early; then the search walks on.
@@ -37,8 +37,8 @@ from .table_format cimport INDEX_KEY_BYTES, Buffer, buffer_free, buffer_reserve
 from .table_reader cimport reader_read_block, reader_release, reader_unpack_block
 
 cdef enum:
-    COPIED_AT_A_TIME = 16
-    LINE_BYTES = 64
+    SHORT_SUFFIX_BYTES = 16
+    CACHE_LINE_BYTES = 64
     PREFETCHED_BYTES = 4096          # of a block
     STEPS_BEFORE_SEEK = 8            # over versions of one key
 
@@ -46,33 +46,33 @@ cdef enum:
 cdef struct TablesCursor:
     Cursor row                       # first, so that a TablesCursor * is a Cursor *
     Table **tables                   # borrowed, the array and what it points to
-    Table *own                       # retained; NULL: none
+    Table *owned_table               # retained; NULL: none
     size_t count
     size_t position                  # of the table whose reader is open
     TableReader *reader              # NULL: none
-    Frame *frame                     # retained; NULL: the cursor stands nowhere
+    Frame *frame                     # retained; NULL: the cursor is not on an entry
     uint32_t block_number
     uint32_t entry
-    # what a step needs of the frame
+    # fields of the frame, cached for steps
     uint32_t entry_count
     uint32_t payload_size
     uint32_t prefix_size
     uint32_t ts_width
-    uint64_t ts_mask                 # of a word that is read for it; 0: too near to the end
+    uint64_t ts_mask                 # extracts a delta from a word; 0: a word could overrun the block
     uint64_t ts_base
     const uint32_t *descriptors
     const char *ts_deltas
     const char *payload
     Buffer key
-    OwnedBytes left                  # the key that _next_key leaves behind, if it ends its block
-    uint32_t fill_left
+    OwnedBytes skipped_key           # the key that _next_key skips, if that takes a new block or a seek
+    uint32_t fill_budget
     size_t readahead_bytes
-    uint32_t last_block              # entered last in this table; NOWHERE when none
+    uint32_t last_block              # the block of this table entered last, or NO_BLOCK
     Buffer window
     uint64_t window_offset           # in the file of the reader
 
 cdef enum:
-    NOWHERE = 0xFFFFFFFF
+    NO_BLOCK = 0xFFFFFFFF
 
 
 # ---- frames
@@ -105,7 +105,7 @@ cdef int _read_block(TablesCursor *cursor, uint32_t number, Frame **out) noexcep
     cdef bint covered = start >= cursor.window_offset and end <= cursor.window_offset + cursor.window.size
     cdef int status
     count_block_read(cursor.tables[cursor.position].owner, reader, number)
-    if not covered and (cursor.readahead_bytes == 0 or not adjacent or cursor.last_block == <uint32_t> NOWHERE):
+    if not covered and (cursor.readahead_bytes == 0 or not adjacent or cursor.last_block == <uint32_t> NO_BLOCK):
         return reader_read_block(reader, number, out)
     if not covered:
         status = _fill_window(cursor, number)
@@ -128,11 +128,11 @@ cdef int _take_frame(TablesCursor *cursor, uint32_t number, Frame **out) noexcep
         status = reader_read_block(reader, number, &frame) if is_index else _read_block(cursor, number, &frame)
         if status < 0:
             return status
-        if is_index or cursor.fill_left:
-            cursor.fill_left -= not is_index
+        if is_index or cursor.fill_budget:
+            cursor.fill_budget -= not is_index
             frame = cache_insert(reader.cache, &reader.frames[number], frame)
-    elif is_index or cursor.fill_left:
-        frame_touch(frame)               # a scan beyond its budget does not mark what it passes
+    elif is_index or cursor.fill_budget:
+        frame_touch(frame)               # a scan beyond its budget does not mark blocks as used
     out[0] = frame
     return OK
 
@@ -162,7 +162,7 @@ cdef int _enter_block(TablesCursor *cursor, uint32_t number) noexcept nogil:
     if header.entry_count == 0:
         status = _damaged(cursor, "a data block is empty", number)
     else:
-        status = buffer_reserve(&cursor.key, <size_t> cursor.prefix_size + header.longest_suffix + COPIED_AT_A_TIME)
+        status = buffer_reserve(&cursor.key, <size_t> cursor.prefix_size + header.longest_suffix + SHORT_SUFFIX_BYTES)
     if status < 0:
         frame_release(frame)
         return status
@@ -187,8 +187,8 @@ cdef int _enter_block(TablesCursor *cursor, uint32_t number) noexcept nogil:
 # Most suffixes are short: where 16 bytes can be read, a copy of constant size spares the call.
 cdef inline void _copy_suffix(TablesCursor *cursor, const char *suffix, uint32_t size) noexcept nogil:
     cdef char *target = cursor.key.data + cursor.prefix_size
-    if size <= COPIED_AT_A_TIME and suffix + COPIED_AT_A_TIME <= cursor.payload + cursor.payload_size:
-        memcpy(target, suffix, COPIED_AT_A_TIME)             # the key buffer has room for it
+    if size <= SHORT_SUFFIX_BYTES and suffix + SHORT_SUFFIX_BYTES <= cursor.payload + cursor.payload_size:
+        memcpy(target, suffix, SHORT_SUFFIX_BYTES)           # the key buffer has room for it
     else:
         memcpy(target, suffix, size)
 
@@ -223,7 +223,7 @@ cdef void _close_table(TablesCursor *cursor) noexcept nogil:
     _leave_block(cursor)
     reader_release(cursor.reader)
     cursor.reader = NULL
-    cursor.last_block = <uint32_t> NOWHERE
+    cursor.last_block = <uint32_t> NO_BLOCK
     cursor.window.size = 0
 
 
@@ -235,7 +235,7 @@ cdef int _open_table(TablesCursor *cursor, size_t position) noexcept nogil:
     return table_open_reader(cursor.tables[position], &cursor.reader)
 
 
-# Stands on the first entry of table `position`, or of the next one that has any.
+# Moves to the first entry of table `position`, or of the next one that has any.
 cdef int _first_from(TablesCursor *cursor, size_t position) noexcept nogil:
     cdef int status
     while position < cursor.count:
@@ -250,7 +250,7 @@ cdef int _first_from(TablesCursor *cursor, size_t position) noexcept nogil:
     return 0
 
 
-# Stands on the last entry of the last table before `position` that has any.
+# Moves to the last entry of the last table before `position` that has any.
 cdef int _last_before(TablesCursor *cursor, size_t position) noexcept nogil:
     cdef int status
     while position > 0:
@@ -305,18 +305,18 @@ cdef int _find_block(TablesCursor *cursor, const char *key, size_t key_size, uin
     return OK
 
 
-# A search jumps about in the block, each jump a wait for memory, and what follows reads it line by line: to
-# fetch all lines at once costs little more than one.
+# Each jump of a binary search in the block is a cache miss, and the scan then reads it line by line. Fetching all lines
+# at once costs little more than fetching one.
 cdef inline void _prefetch_block(const Frame *frame) noexcept nogil:
-    cdef size_t at = LINE_BYTES, end = frame.size
+    cdef size_t offset = CACHE_LINE_BYTES, end = frame.size
     if end > PREFETCHED_BYTES:
         end = PREFETCHED_BYTES
-    while at < end:
-        prefetch(frame.data + at)
-        at += LINE_BYTES
+    while offset < end:
+        prefetch(frame.data + offset)
+        offset += CACHE_LINE_BYTES
 
 
-# 1: stands on the first entry of the open table with a key >= `key`. 0: it has none.
+# 1: the cursor is on the first entry of the open table with a key >= `key`. 0: it has none.
 cdef int _seek_in_table(TablesCursor *cursor, const char *key, size_t key_size) noexcept nogil:
     cdef uint32_t number = 0, index
     cdef int status = _find_block(cursor, key, key_size, &number)
@@ -334,7 +334,7 @@ cdef int _seek_in_table(TablesCursor *cursor, const char *key, size_t key_size) 
 
 # ---- moves
 
-cdef int _settle(TablesCursor *cursor, int moved) noexcept nogil:
+cdef int _end_move(TablesCursor *cursor, int moved) noexcept nogil:
     if moved < 0:
         _leave_block(cursor)
     return moved
@@ -342,12 +342,12 @@ cdef int _settle(TablesCursor *cursor, int moved) noexcept nogil:
 
 cdef int _seek_first(Cursor *self) noexcept nogil:
     cdef TablesCursor *cursor = <TablesCursor *> self
-    return _settle(cursor, _first_from(cursor, 0))
+    return _end_move(cursor, _first_from(cursor, 0))
 
 
 cdef int _seek_last(Cursor *self) noexcept nogil:
     cdef TablesCursor *cursor = <TablesCursor *> self
-    return _settle(cursor, _last_before(cursor, cursor.count))
+    return _end_move(cursor, _last_before(cursor, cursor.count))
 
 
 cdef int _seek(Cursor *self, const char *key, size_t key_size) noexcept nogil:
@@ -362,7 +362,7 @@ cdef int _seek(Cursor *self, const char *key, size_t key_size) noexcept nogil:
         moved = _seek_in_table(cursor, key, key_size)
     if moved == 0:                       # between this table's keys and the next's
         moved = _first_from(cursor, position + 1)
-    return _settle(cursor, moved)
+    return _end_move(cursor, moved)
 
 
 cdef int _seek_before(Cursor *self, const char *key, size_t key_size) noexcept nogil:
@@ -370,7 +370,7 @@ cdef int _seek_before(Cursor *self, const char *key, size_t key_size) noexcept n
     cdef size_t position = _find_table(cursor, key, key_size)
     cdef int moved
     if position == cursor.count:
-        return _settle(cursor, _last_before(cursor, cursor.count))
+        return _end_move(cursor, _last_before(cursor, cursor.count))
     moved = _open_table(cursor, position)
     if moved >= 0:
         moved = _seek_in_table(cursor, key, key_size)
@@ -378,7 +378,7 @@ cdef int _seek_before(Cursor *self, const char *key, size_t key_size) noexcept n
         return _previous(self)
     if moved == 0:
         moved = _last_before(cursor, position + 1)
-    return _settle(cursor, moved)
+    return _end_move(cursor, moved)
 
 
 cdef int _next(Cursor *self) noexcept nogil:
@@ -390,8 +390,8 @@ cdef int _next(Cursor *self) noexcept nogil:
         return _show(cursor, cursor.entry + 1)
     if cursor.block_number + 1 < cursor.reader.block_count:
         status = _enter_block(cursor, cursor.block_number + 1)
-        return _settle(cursor, status) if status < 0 else _show(cursor, 0)
-    return _settle(cursor, _first_from(cursor, cursor.position + 1))
+        return _end_move(cursor, status) if status < 0 else _show(cursor, 0)
+    return _end_move(cursor, _first_from(cursor, cursor.position + 1))
 
 
 cdef inline bint _is_same_suffix(const TablesCursor *cursor, uint32_t entry, const char *suffix,
@@ -400,10 +400,10 @@ cdef inline bint _is_same_suffix(const TablesCursor *cursor, uint32_t entry, con
     cdef const char *other = cursor.payload + (descriptor & 0xFFFF)
     if descriptor >> 18 != size or size == 0:
         return descriptor >> 18 == size
-    return other[size - 1] == suffix[size - 1] and memcmp(other, suffix, size - 1) == 0     # neighbours differ there
+    return other[size - 1] == suffix[size - 1] and memcmp(other, suffix, size - 1) == 0     # last byte first
 
 
-# In a block only suffixes are compared, and what is passed is not decoded.
+# Within a block only suffixes are compared, and skipped entries are not decoded.
 cdef int _next_key(Cursor *self) noexcept nogil:
     cdef TablesCursor *cursor = <TablesCursor *> self
     cdef uint32_t entry = cursor.entry + 1, last, size
@@ -418,14 +418,14 @@ cdef int _next_key(Cursor *self) noexcept nogil:
         if not _is_same_suffix(cursor, entry, suffix, size):
             return _show(cursor, entry)
         entry += 1
-    if owned_set(&cursor.left, self.key, self.key_size) < 0:
-        return _settle(cursor, NO_MEMORY)
+    if owned_set(&cursor.skipped_key, self.key, self.key_size) < 0:
+        return _end_move(cursor, NO_MEMORY)
     cursor.entry = entry - 1
     for step in range(STEPS_BEFORE_SEEK if entry == cursor.entry_count else 0):
         moved = _next(self)
-        if moved != 1 or not owned_equals(&cursor.left, self.key, self.key_size):
+        if moved != 1 or not owned_equals(&cursor.skipped_key, self.key, self.key_size):
             return moved
-    return _seek(self, key_after(&cursor.left), cursor.left.size + 1)
+    return _seek(self, key_after(&cursor.skipped_key), cursor.skipped_key.size + 1)
 
 
 cdef int _previous(Cursor *self) noexcept nogil:
@@ -437,8 +437,8 @@ cdef int _previous(Cursor *self) noexcept nogil:
         return _show(cursor, cursor.entry - 1)
     if cursor.block_number > 0:
         status = _enter_block(cursor, cursor.block_number - 1)
-        return _settle(cursor, status) if status < 0 else _show(cursor, cursor.entry_count - 1)
-    return _settle(cursor, _last_before(cursor, cursor.position))
+        return _end_move(cursor, status) if status < 0 else _show(cursor, cursor.entry_count - 1)
+    return _end_move(cursor, _last_before(cursor, cursor.position))
 
 
 cdef void _free(Cursor *self) noexcept nogil:
@@ -446,9 +446,9 @@ cdef void _free(Cursor *self) noexcept nogil:
     _close_table(cursor)
     buffer_free(&cursor.key)
     buffer_free(&cursor.window)
-    free(cursor.left.data)
-    if cursor.own != NULL:
-        table_release(cursor.own)
+    free(cursor.skipped_key.data)
+    if cursor.owned_table != NULL:
+        table_release(cursor.owned_table)
     free(cursor)
     count_death(TABLE_CURSOR)
 
@@ -460,9 +460,9 @@ cdef Cursor *tables_cursor(Table **tables, size_t count, uint32_t fill_cache, si
         return NULL
     cursor.tables = tables
     cursor.count = count
-    cursor.fill_left = fill_cache
+    cursor.fill_budget = fill_cache
     cursor.readahead_bytes = readahead_bytes
-    cursor.last_block = <uint32_t> NOWHERE
+    cursor.last_block = <uint32_t> NO_BLOCK
     cursor.row.seek_first = _seek_first
     cursor.row.seek_last = _seek_last
     cursor.row.seek = _seek
@@ -478,23 +478,23 @@ cdef Cursor *tables_cursor(Table **tables, size_t count, uint32_t fill_cache, si
 cdef Cursor *own_table_cursor(Table *table, size_t readahead_bytes) noexcept nogil:
     cdef TablesCursor *cursor = <TablesCursor *> tables_cursor(NULL, 1, 0, readahead_bytes)
     if cursor != NULL:
-        cursor.own = table_retain(table)
-        cursor.tables = &cursor.own
+        cursor.owned_table = table_retain(table)
+        cursor.tables = &cursor.owned_table
     return <Cursor *> cursor
 
 
-# ---- Python face
+# ---- Python interface
 
 @cython.final
 @cython.no_gc_clear
 cdef class TableScan:
     """A cursor over all versions in tables with ascending, disjoint ranges; for one thread at a time.
 
-    Each move returns (key, ts, kind, value), or None when there is nothing.
+    Each move returns (key, ts, kind, value), or None at the end.
     """
     cdef Cursor *cursor
     cdef Table **array
-    cdef tuple _tables                   # keeps those in `array`
+    cdef tuple _tables                   # keeps the tables in `array` alive
 
     def __cinit__(self, tables, uint32_t fill_cache=0, size_t readahead_bytes=0):
         cdef TableHandle handle
@@ -524,53 +524,53 @@ cdef class TableScan:
                 PyBytes_FromStringAndSize(self.cursor.value, self.cursor.value_size))
 
     def first(self):
-        """To the first entry."""
+        """Moves to the first entry."""
         cdef int moved
         with nogil:
             moved = self.cursor.seek_first(self.cursor)
         return self._entry(moved)
 
     def last(self):
-        """To the last entry."""
+        """Moves to the last entry."""
         cdef int moved
         with nogil:
             moved = self.cursor.seek_last(self.cursor)
         return self._entry(moved)
 
     def seek(self, bytes key not None):
-        """To the first entry whose key is `key` or after it."""
-        cdef const char *key_at = PyBytes_AsString(key)
+        """Moves to the first entry whose key is `key` or after it."""
+        cdef const char *key_data = PyBytes_AsString(key)
         cdef size_t key_size = len(key)
         cdef int moved
         with nogil:
-            moved = self.cursor.seek(self.cursor, key_at, key_size)
+            moved = self.cursor.seek(self.cursor, key_data, key_size)
         return self._entry(moved)
 
     def seek_before(self, bytes key not None):
-        """To the last entry whose key is before `key`."""
-        cdef const char *key_at = PyBytes_AsString(key)
+        """Moves to the last entry whose key is before `key`."""
+        cdef const char *key_data = PyBytes_AsString(key)
         cdef size_t key_size = len(key)
         cdef int moved
         with nogil:
-            moved = self.cursor.seek_before(self.cursor, key_at, key_size)
+            moved = self.cursor.seek_before(self.cursor, key_data, key_size)
         return self._entry(moved)
 
     def next(self):
-        """To the entry after the current one."""
+        """Moves to the entry after the current one."""
         cdef int moved
         with nogil:
             moved = self.cursor.next(self.cursor)
         return self._entry(moved)
 
     def next_key(self):
-        """To the first entry of the next key."""
+        """Moves to the first entry of the next key."""
         cdef int moved
         with nogil:
             moved = self.cursor.next_key(self.cursor)
         return self._entry(moved)
 
     def previous(self):
-        """To the entry before the current one."""
+        """Moves to the entry before the current one."""
         cdef int moved
         with nogil:
             moved = self.cursor.previous(self.cursor)
