@@ -83,8 +83,9 @@ def test_opening(folder: Path) -> None:
     assert not loaded & HEAVY
 
 
-def test_first_statement(folder: Path) -> None:
-    loaded = run(folder, "assert db.sql('SELECT 1').fetchall() == [(1,)]")
+@pytest.mark.parametrize("is_new", [False, True], ids=["with tables", "new"])
+def test_first_statement(folder: Path, tmp_path: Path, is_new: bool) -> None:
+    loaded = run(tmp_path if is_new else folder, "assert db.sql('SELECT 1').fetchall() == [(1,)]")
     own = {name for name in loaded if name.startswith("phantomdb.") and not name.startswith("phantomdb.frontends.sql")}
     assert own <= named(OPENING, STATEMENT)
     assert not loaded & HEAVY

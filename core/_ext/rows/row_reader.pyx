@@ -163,8 +163,9 @@ cdef bint is_current(Engine engine, uint64_t snapshot, bytes version) except -1:
     cdef Buffer row
     buffer_init(&row, storage, KEY_STACK_BYTES)
     try:
-        return (read_committed(engine, PyBytes_AS_STRING(VERSION_KEY), 2, VERSION_HASH, snapshot, &row) == 1
-                and row.size == <size_t> PyBytes_GET_SIZE(version)
+        if read_committed(engine, PyBytes_AS_STRING(VERSION_KEY), 2, VERSION_HASH, snapshot, &row) == 0:
+            return not version.strip(b"\0")                  # a new database has no such row: its version is 0
+        return (row.size == <size_t> PyBytes_GET_SIZE(version)
                 and memcmp(row.data, PyBytes_AS_STRING(version), row.size) == 0)
     finally:
         buffer_free(&row)
