@@ -86,7 +86,8 @@ class Session(SessionState):
     def inside(self, rows: RowTransaction) -> Session:
         """A session for statements inside of the one that runs. StatementTooComplex: there are many around it."""
         if self.depth >= MAX_DEPTH:
-            raise StatementTooComplex("stack depth limit exceeded: triggers or functions call each other without end")
+            raise StatementTooComplex(f"stack depth limit exceeded: triggers and functions may be nested {MAX_DEPTH} "
+                                      "deep")
         inner = self.another()
         inner._transaction, inner._owns_transaction, inner.rows = rows.transaction, False, rows
         inner._temporary, inner._later, inner.depth = self._temporary, self._later, self.depth + 1

@@ -61,15 +61,20 @@ class BlockTrigger:
         self._condition = None if trigger.condition is None else _compiled(trigger.condition, places)
         self._columns = [places[column] for column in trigger.columns]
 
+    def is_for(self, new: Sequence[Any] | None, old: Sequence[Any] | None) -> bool:
+        """Whether the trigger is for this kind of change, and for the columns that an update has changed."""
+        if new is None or old is None:
+            return self.trigger.on_delete if new is None else self.trigger.on_insert
+        return self.trigger.on_update and (
+            not self._columns or any(new[position] is not old[position] for position in self._columns))
+
     def fire(self, routines: Routines | None, new: Sequence[Any] | None, old: Sequence[Any] | None) -> Row | None:
-        """What it returns; the row itself where the trigger is not for this change."""
+        """The row that the function returns; the row itself if the trigger is not for this change."""
         row = old if new is None else new
         assert row is not None
         trigger, width = self.trigger, len(row)
         operation = "DELETE" if new is None else "INSERT" if old is None else "UPDATE"
-        is_meant = trigger.on_delete if new is None else trigger.on_insert if old is None else trigger.on_update
-        if not is_meant or routines is None or (operation == "UPDATE" and self._columns and all(
-                new[position] is old[position] for position in self._columns)):                  # type: ignore[index]
+        if routines is None or not self.is_for(new, old):
             return tuple(row)
         if self._condition is not None and self._condition(
                 [*(new or [None] * width), *(old or [None] * width), operation]) is not True:

@@ -30,6 +30,7 @@ from phantomdb.core.tables.writer import Change, TableWriter
 
 if TYPE_CHECKING:
     from phantomdb.core.tables.index_layout import Row
+    from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.row_triggers import BlockTrigger
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Value
@@ -38,26 +39,34 @@ if TYPE_CHECKING:
 class RowStatement:
     """The writers of one statement, and the checks at its end."""
 
-    __slots__ = ("changes", "departures", "orphans", "rows", "writers")
+    __slots__ = ("_announced", "changes", "departures", "orphans", "rows", "writers")
 
     def __init__(self, rows: RowTransaction) -> None:
         self.rows = rows
         self.writers: dict[int, TableWriter] = {}
         self.changes: list[Change] = []                  # of tables with triggers
+        self._announced: list[Change] = []
         self.departures: list[Departure] = []            # parents that no longer exist
         self.orphans: list[Orphan] = []                  # children that had no parent when they were written
 
     def writer(self, table: int, *, is_upkeep: bool = False) -> TableWriter:
-        """The statement's writer for the table, always the same. UndefinedTable; WrongObjectType: a materialized view,
-        whose rows only upkeep may rewrite."""
+        """The statement's writer for the table, always the same. `is_upkeep`: the database itself rewrites or expires
+        rows, which fires no triggers. UndefinedTable; WrongObjectType: a materialized view, unless it is upkeep."""
         table_writer = self.writers.get(table)
         if table_writer is None:
             layout = self.rows.layout(table)
             if layout.table.materialized is not None and not is_upkeep:
                 raise WrongObjectType(f'cannot change materialized view "{layout.table.name}"', table=layout.table.name)
             table_writer = self.writers[table] = TableWriter(self.rows, layout, self.orphans, self.departures,
-                                                                  self.changes)
+                                                             self.changes, not is_upkeep)
         return table_writer
+
+    def announce(self, layout: TableLayout, *, has_new: bool, has_old: bool) -> None:
+        """Says that the statement inserts, updates or deletes: triggers FOR EACH STATEMENT run even if no row
+        changes."""
+        if layout.after:
+            nulls = (None,) * len(layout.table.columns)
+            self._announced.append((layout, nulls if has_new else None, nulls if has_old else None))
 
     def finish(self) -> None:
         """Completes postponed writes and runs all checks. UniqueViolation, ForeignKeyViolation, and the errors of
@@ -76,21 +85,23 @@ class RowStatement:
             if not self.rows.pending.defer(check):
                 check.verify(self.rows)
         self.orphans.clear()
-        if self.changes:
+        if self.changes or self._announced:
             self._fire()
 
     def _fire(self) -> None:
         """Runs the triggers AFTER the changes."""
-        changes = list(self.changes)
+        changes, announced, self._announced = list(self.changes), self._announced, []
         self.changes.clear()
-        last: dict[tuple[int, str, bool, bool], tuple[BlockTrigger, Row | None, Row | None]] = {}
         for layout, new, old in changes:
             for trigger in layout.after:
-                if trigger.trigger.for_statement:            # once, after those for each row
-                    key = layout.table.id, trigger.trigger.name, new is None, old is None
-                    last.setdefault(key, (trigger, new, old))
-                else:
+                if not trigger.trigger.for_statement:
                     trigger.fire(self.rows.routines, new, old)
+        last: dict[tuple[int, str, bool, bool], tuple[BlockTrigger, Row | None, Row | None]] = {}
+        for layout, new, old in (*changes, *announced):
+            for trigger in layout.after:
+                if trigger.trigger.for_statement and trigger.is_for(new, old):
+                    last.setdefault((layout.table.id, trigger.trigger.name, new is None, old is None),
+                                    (trigger, new, old))
         for trigger, new, old in last.values():
             trigger.fire(self.rows.routines, new, old)
 

@@ -47,14 +47,15 @@ class TableWriter:
     """Created by RowStatement.writer(). Rows are in the order of the table's columns; DEFAULT stands for a missing
     value. Values have the Python types of core/values.py, and nobody may modify them afterwards."""
 
-    __slots__ = ("_changes", "_defaults", "_departures", "_incoming", "_last", "_orphans", "_outgoing", "_rows",
-                 "_touched", "_waiting", "layout", "validates", "view_checks")
+    __slots__ = ("_changes", "_defaults", "_departures", "_fires", "_incoming", "_last", "_orphans", "_outgoing",
+                 "_rows", "_touched", "_waiting", "layout", "validates", "view_checks")
 
     def __init__(self, rows: RowTransaction, layout: TableLayout, orphans: list[Orphan], departures: list[Departure],
-                 changes: list[Change]) -> None:
+                 changes: list[Change], fires_triggers: bool) -> None:
         self._rows, self.layout, table = rows, layout, layout.table
-        # of the whole statement, which looks at them at its end; `changes` are for triggers
+        # The statement processes these lists at its end; `changes` are for its triggers.
         self._orphans, self._departures, self._changes = orphans, departures, changes
+        self._fires = fires_triggers
         rows.fence(table.id)
         self._defaults: list[Evaluator | None] | None = None     # computed on first use
         self._outgoing = [Outgoing(rows, table, key) for key in table.foreign_keys]
@@ -98,7 +99,7 @@ class TableWriter:
                 put(entry, value)
         for outgoing in self._outgoing:
             outgoing.require(self._orphans, row, row_key)
-        if layout.after:
+        if layout.after and self._fires:
             self._changes.append((layout, row, None))
         return row
 
@@ -163,7 +164,7 @@ class TableWriter:
         else:
             self._write(waiting)
         self._note_change(changed, new_key, old, row)
-        if layout.after:
+        if layout.after and self._fires:
             self._changes.append((layout, row, old))
         return row
 
@@ -178,8 +179,15 @@ class TableWriter:
 
     def remove(self, row_key: bytes, old: Row) -> bool:
         """Like delete(), but also for rows changed before; False if a trigger keeps the row."""
-        if any(trigger.fire(self._rows.routines, None, old) is None for trigger in self.layout.before_delete):
+        if self._fires and any(trigger.fire(self._rows.routines, None, old) is None
+                               for trigger in self.layout.before_delete):
             return False
+        self._erase(row_key, old)
+        if self.layout.after and self._fires:
+            self._changes.append((self.layout, None, old))
+        return True
+
+    def _erase(self, row_key: bytes, old: Row) -> None:
         if self.layout.writer is None or not self.layout.writer.delete(self._rows.transaction.core, row_key, old):
             for index in self.layout.indexes:
                 for entry, value in index.entries(old, row_key).items():
@@ -187,9 +195,6 @@ class TableWriter:
             self._rows.space.delete(self.layout.key_of(row_key))
         for incoming in self._keys_to_this():
             incoming.note(self._departures, old, None)
-        if self.layout.after:
-            self._changes.append((self.layout, None, old))
-        return True
 
     def add_entries(self, index: IndexLayout, row: Row, row_key: bytes) -> None:
         """Adds the entries of a stored row to an index that is being built. UniqueViolation."""
@@ -236,7 +241,7 @@ class TableWriter:
                 row[position] = self.default(position)
         if layout.collection is not None:
             row = list(layout.collection.completed(row[0], row[1], validates=self.validates))
-        for trigger in layout.triggers:
+        for trigger in layout.triggers if self._fires else ():
             trigger.change(row, old, self._rows.routines)
         for position, compute in layout.generated:
             row[position] = compute(row)
@@ -329,7 +334,7 @@ class TableWriter:
         row = layout.decode(key, record)
         if layout.expiry.is_alive(row, self._rows.now):
             return False
-        self.remove(row_key, row)
+        self._erase(row_key, row)
         return True
 
     # ---- ON CONFLICT

@@ -4,6 +4,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query.builder import type_of_value
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import (
@@ -79,6 +80,12 @@ class Runner:
         """Of SELECT with one expression."""
         return self.execute(text).scalar()
 
+    def value_or_record(self, text: SqlText) -> Any:
+        """value() of an expression that may choose a whole record, such as COALESCE(NEW, OLD)."""
+        choices: list[Record] = []
+        value = self.sql.step(*text.bound(self.variables, choices)).scalar()
+        return choices[value] if choices and value is not None else value
+
     def turn(self, more: int = 0) -> None:
         """Before each turn of a loop; `more` are known to come. StatementCancelled, StatementTimeout,
         ProgramLimitExceeded."""
@@ -93,6 +100,12 @@ class Runner:
     def declare(self, name: str, type_: str) -> None:
         """UndefinedObject: there is no such type."""
         self.variables[name], self.variables.types[name] = None, self._type(type_)
+        if self.variables.types[name] is None:               # of a table's row type: its fields exist from the start
+            *schema, table = [part.strip(' "') for part in type_.lower().partition("%")[0].split(".")]
+            if isinstance(relation := self.sql.names().find(table, ".".join(schema)), Table):
+                self.variables[name] = Record(tuple([column.name for column in relation.columns]),
+                                              (None,) * len(relation.columns),
+                                              tuple([column.type for column in relation.columns]))
 
     def _type(self, text: str) -> Type | None:
         """None: a record."""

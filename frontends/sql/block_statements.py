@@ -15,12 +15,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
+from copy import copy
 from typing import Any
 
 from phantomdb.core.query import errors
 from phantomdb.core.query.errors import (
-    AssertFailure, CaseNotFound, DatatypeMismatch, FeatureNotSupported, QueryError, RaisedException, SyntaxFailure,
-    UndefinedObject,
+    AssertFailure, CaseNotFound, DatatypeMismatch, FeatureNotSupported, NullValueNotAllowed, QueryError,
+    RaisedException, SyntaxFailure, UndefinedObject,
 )
 from phantomdb.frontends.sql.block_runner import Continue, Exit, Return, Run, Runner
 from phantomdb.frontends.sql.block_texts import Record, SqlText
@@ -338,7 +339,7 @@ class BlockReader(Reader):
         self.expect(";")
 
         def leave_with_value(runner: Runner) -> None:
-            runner.returned = runner.value(value)
+            runner.returned = runner.value_or_record(value)
             raise Return
         return leave_with_value
 
@@ -484,7 +485,9 @@ class BlockReader(Reader):
         turn = self._body(label)
 
         def run(runner: Runner) -> None:
-            for item in runner.value(value) or ():
+            if (items := runner.value(value)) is None:
+                raise NullValueNotAllowed("FOREACH expression must not be null")
+            for item in items:
                 runner.assign(target, item)
                 if not turn(runner):
                     break
@@ -580,7 +583,7 @@ def _assign(runner: Runner, target: _Target, text: SqlText) -> None:
     if len(target) == 1 and runner.is_record(target[0]):
         names = text.statement.text.removeprefix("SELECT ").strip().lower()
         if isinstance(value := runner.variables.get(names), Record):                     # a record from another
-            runner.variables[target[0]] = Record(tuple(value), tuple(value.values()), tuple(value.types.values()))
+            runner.variables[target[0]] = copy(value)
             return
         raise DatatypeMismatch(f'the record "{target[0]}" is assigned by SELECT ... INTO')
     result = runner.execute(text)

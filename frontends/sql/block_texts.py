@@ -18,6 +18,7 @@ from phantomdb.frontends.sql.blocks import Piece
 from phantomdb.frontends.sql.parse import Node, Statement, names_of
 
 _WITH_VARIABLES = {"SelectStmt", "InsertStmt", "UpdateStmt", "DeleteStmt", "MergeStmt", "CallStmt", "CreateTableAsStmt"}
+_CHOOSING = {"CaseExpr", "CaseWhen", "CoalesceExpr"}
 _AS_DOCUMENT = {"to_json", "to_jsonb", "row_to_json"}
 
 
@@ -27,6 +28,13 @@ class Record(dict[str, Any]):
     def __init__(self, names: tuple[str, ...], values: tuple[Any, ...], types: tuple[Type, ...] = ()) -> None:
         super().__init__(zip(names, values, strict=True))
         self.types = dict(zip(names, types, strict=False))
+
+
+class NullRecord(Record):
+    """A record that is NULL as a whole, and so is each field: OLD in a trigger for INSERT."""
+
+    def __init__(self, names: tuple[str, ...], types: tuple[Type, ...]) -> None:
+        super().__init__(names, (None,) * len(names), types)
 
 
 class Variables(dict[str, Any]):
@@ -40,12 +48,13 @@ class Variables(dict[str, Any]):
 
 
 class _Reference(NamedTuple):
-    """Where a variable may be named. `function`: of a call that has nothing but a whole row."""
+    """Where a variable may be named. `parent`: the kind of the node around it; `function`: of a call that has nothing
+    but a whole row."""
 
     start: int
     stop: int
     names: tuple[str, ...]
-    is_operand: bool = False
+    parent: str = ""
     function: str = ""
 
 
@@ -76,7 +85,7 @@ class SqlText:
                 relations.add(node["aliasname"])
             elif kind == "ColumnRef":
                 names = tuple(names_of(node["fields"]))
-                references.append(_Reference(*self._span(node, len(names)), names, parent == "A_Expr"))
+                references.append(_Reference(*self._span(node, len(names)), names, parent))
             elif kind == "A_Indirection" and "ColumnRef" in node["arg"]:
                 array = node["arg"]["ColumnRef"]
                 index = node["indirection"][0].get("A_Indices", {}).get("uidx", {}).get("A_Const", {}).get("ival")
@@ -103,8 +112,9 @@ class SqlText:
             last = next(index for index in range(first, len(tokens)) if tokens[index][0] == ")")
         return start, tokens[last][2]
 
-    def bound(self, variables: Variables) -> tuple[str, list[Any]]:
-        """The text with $1, $2, ... for the variables, and their values. UndefinedColumn: no such field."""
+    def bound(self, variables: Variables, choices: list[Record] | None = None) -> tuple[str, list[Any]]:
+        """The text with $1, $2, ... for the variables, and their values. With `choices`, the records among which CASE
+        or COALESCE chooses are added to that list and replaced by their indexes. UndefinedColumn: no such field."""
         parts, values, until = list[tuple[int, int, str]](), list[Any](), 0
 
         def parameter(value: Any, type_: Type | None) -> str:
@@ -116,12 +126,12 @@ class SqlText:
             is_open = type_ is not None and (isinstance(value, str | list) or is_document or type_.bits in (16, 64))
             return f"CAST(${len(values)} AS {type_})" if is_open else f"${len(values)}"
 
-        for start, stop, names, is_operand, function in self._references:
+        for start, stop, names, parent, function in self._references:
             if len(names) > 1 and names[0] in variables.labels and names[0] not in variables:
                 names = names[1:]
             if start < until or names[0] not in variables:
                 continue
-            value, field = variables[names[0]], names[-1]
+            value, field, is_operand = variables[names[0]], names[-1], parent == "A_Expr"
             if not isinstance(value, Record):
                 if len(names) > 1 or function:
                     continue
@@ -130,6 +140,11 @@ class SqlText:
                 if field not in value:
                     raise UndefinedColumn(f'record "{names[0]}" has no field "{field}"', column=field)
                 text = parameter(value[field], value.types.get(field))
+            elif isinstance(value, NullRecord) and (field != "*" or is_operand):
+                text = "CAST(NULL AS jsonb)" if function else "NULL"
+            elif choices is not None and parent in _CHOOSING:
+                text = str(len(choices))
+                choices.append(value)
             else:
                 items = [parameter(item, value.types.get(name)) for name, item in value.items()]
                 text = ", ".join(items)

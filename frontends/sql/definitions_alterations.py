@@ -99,7 +99,7 @@ def _action(work: Work, table: int, command: Node) -> list[_Ranked]:
 def _words(command: Node) -> str:
     """AT_SetStatistics is SET STATISTICS."""
     words = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", command["subtype"].removeprefix("AT_")).upper()
-    return "OWNER TO" if words == "CHANGE OWNER" else words
+    return "OWNER TO" if words == "CHANGE OWNER" else words.replace("TRIG", "TRIGGER")
 
 
 def _unsupported(command: Node, kind: str) -> FeatureNotSupported:

@@ -21,7 +21,7 @@ from phantomdb.core.query.values.casts import cast
 from phantomdb.core.values import TEXT, VOID, Type
 from phantomdb.frontends.sql.block_runner import Return, Run, Runner
 from phantomdb.frontends.sql.block_statements import BlockReader
-from phantomdb.frontends.sql.block_texts import Record
+from phantomdb.frontends.sql.block_texts import NullRecord, Record
 from phantomdb.frontends.sql.clauses import SELECT
 from phantomdb.frontends.sql.expressions import ExpressionBinder
 from phantomdb.frontends.sql.functions import chosen, functions_named
@@ -142,7 +142,7 @@ def fire(sql: SqlSession, table: Table, trigger: Trigger, operation: str,
     names, types = tuple([column.name for column in table.columns]), tuple([column.type for column in table.columns])
     for name, values in (("new", new), ("old", old)):
         is_there = values is not None and not trigger.for_statement
-        variables[name] = Record(names, values or (), types) if is_there else None
+        variables[name] = Record(names, values or (), types) if is_there else NullRecord(names, types)
         variables.types[name] = None
     schema = sql.session.catalog.get(table.schema)
     for name, value in {
@@ -154,9 +154,10 @@ def fire(sql: SqlSession, table: Table, trigger: Trigger, operation: str,
         variables[name], variables.types[name] = value, TEXT if isinstance(value, str) else None
     if not _run(runner, _read(function.text)):
         raise NoReturn("control reached end of trigger procedure without RETURN")
-    if trigger.is_after or runner.returned is None:
+    returned = runner.returned
+    if trigger.is_after or returned is None or isinstance(returned, NullRecord):
         return None
-    if not isinstance(runner.returned, Record):
-        raise DatatypeMismatch("a trigger's function returns NEW, OLD or NULL")
-    return tuple([_converted(runner.returned[name], type_) if runner.returned[name] is not (new or old or ())[place]
-                  else runner.returned[name] for place, (name, type_) in enumerate(zip(names, types, strict=True))])
+    if not isinstance(returned, Record) or len(returned) != len(types):
+        raise DatatypeMismatch("a trigger's function must return NULL or a row of its table, such as NEW or OLD")
+    return tuple([value if value is before else _converted(value, type_)
+                  for value, before, type_ in zip(returned.values(), new or old or (), types, strict=True)])

@@ -97,6 +97,9 @@ class _Change:
         self.context = EvaluationContext(parameters)
         self.row_statement = RowStatement(rows)
         self.writer: TableWriter = self.row_statement.writer(statement.table)
+        if not isinstance(statement, plan.Merge):
+            self.row_statement.announce(self.writer.layout, has_new=not isinstance(statement, plan.Delete),
+                                        has_old=not isinstance(statement, plan.Insert))
         self.positions = {column.id: position for position, column in enumerate(self.table.columns)}
         if isinstance(statement, plan.Insert | plan.Update) and statement.checks:
             self.writer.view_checks = tuple([
