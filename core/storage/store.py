@@ -102,6 +102,7 @@ class LocalStore(StoreFiles):
         with self.use(), self.mutex:
             tree = self.tree
             result: dict[str, Any] = self.control.statistics()
+            result["oldest_readable_ts"] = self.control.gc_floor_ts()        # the tree has it only after its next edit
         result.update(self.background.figures())
         levels = [{"level": depth, "tables": 0, "bytes": 0, "entries": 0, "raw_bytes": 0}
                   for depth in range(len(tree.partitions[0]))]
@@ -124,7 +125,7 @@ class LocalStore(StoreFiles):
                                    for levels_ in tree.partitions),
             space_amplification=table_bytes / bottom if bottom else 1.0,
             pending_compaction_bytes=sum(picker.pending_bytes(levels_, self.options) for levels_ in tree.partitions),
-            oldest_readable_ts=result.pop("gc_floor_ts", tree.gc_floor_ts), newest_ts=self.engine.visible_timestamp)
+            newest_ts=self.engine.visible_timestamp)
         return result
 
     # ---------------------------------------------------------------- the end

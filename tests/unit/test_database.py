@@ -16,7 +16,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import (DatabaseClosed, FileMissing, ForkedProcess,
                                    InvalidArgument, LimitExceeded, PhantomError, SnapshotClosed,
-                                   TransactionClosed)
+                                   SnapshotTooOld, TransactionClosed)
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage import limits
 
@@ -559,6 +559,19 @@ def test_stats_have_their_keys(db: phantomdb.Database) -> None:
     with db.kv.snapshot(), db.transaction():
         assert db.stats()["snapshots"] == 2
     assert db.stats()["snapshots"] == 0
+
+
+def test_the_oldest_readable_timestamp_can_be_read(opened: Opener) -> None:
+    db = opened(retention_s=0.0)
+    db.kv.put(b"a", b"1")
+    db.flush()
+    db.kv.put(b"a", b"2")
+    db.store.engine.collectable(0, 0)                        # as a flush or compaction begins, before its edit
+    oldest = db.stats()["oldest_readable_ts"]
+    with db.kv.snapshot(oldest) as snapshot:
+        assert snapshot.get(b"a") == b"2"
+    with pytest.raises(SnapshotTooOld):
+        db.kv.snapshot(oldest - 1)
 
 
 # ---------------------------------------------------------------- errors
