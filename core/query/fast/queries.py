@@ -12,10 +12,8 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes
 from phantomdb.core._ext.rows.row_operators import TooManyRows
 from phantomdb.core._ext.rows.row_reader import STALE
-from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core.errors import PhantomError
 from phantomdb.core.query import plan
-from phantomdb.core.query.fast.statements import FastStatement, Parameters
+from phantomdb.core.query.fast.statements import FALLBACK_ERRORS, FastStatement, Parameters
 from phantomdb.core.query.planning.facts import CONTEXT, ELSEWHERE, PARAMETER, facts
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.result import Result
@@ -25,8 +23,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQuery
     from phantomdb.core.query.session_state import SessionState
 
-_GIVES_UP = (PhantomError, TooManyRows, TypeError, ValueError, OverflowError, ArithmeticError, LookupError,
-             AttributeError, FieldMismatch)
 # Kinds of parameters whose Python class tells the type, together with the size of an integer and the zone of a moment.
 _TOLD_BY_CLASS = frozenset({Kind.NULL, Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.TEXT, Kind.BYTES, Kind.DATE,
                             Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.UUID})
@@ -109,7 +105,7 @@ class FastQuery(FastStatement):
                     rows.fence_all(self.used, writes=False)
                 if rows.transaction.is_holding and not rows.transaction.settle():
                     return None
-        except _GIVES_UP:
+        except (*FALLBACK_ERRORS, TooManyRows, AttributeError):          # the row executor raises these two as well
             return None
         if result_rows is None or result_rows is STALE:
             return None

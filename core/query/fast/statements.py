@@ -44,7 +44,7 @@ Parameters = Sequence[Any]
 FEW = 100                                # rows that may be read while others wait
 
 # Errors of values and the store, which the general path will raise again in their final form.
-_GIVES_UP = (PhantomError, TypeError, ValueError, OverflowError, ArithmeticError, LookupError, FieldMismatch)
+FALLBACK_ERRORS = (PhantomError, TypeError, ValueError, ArithmeticError, LookupError, FieldMismatch)
 
 
 class FastStatement:
@@ -133,7 +133,7 @@ class FastRead(FastStatement):
                     rows.fence_all(self.used, writes=False)
                 if transaction.is_holding and not transaction.settle():
                     return None
-        except _GIVES_UP:
+        except FALLBACK_ERRORS:
             return None
         if result_rows is None or result_rows is STALE:
             return None
@@ -266,7 +266,7 @@ class FastChange(FastStatement):
                 count = None
                 if rows.transaction.is_holding:
                     rows.transaction.settle()  # drops the record of its reads, since the statement runs again
-        except _GIVES_UP:
+        except FALLBACK_ERRORS:
             pass
         finally:
             if count is None and core.is_open:
@@ -286,5 +286,4 @@ class FastChange(FastStatement):
         if changes is None:
             changes = session.lone_changes = LoneChanges(session.engine.store.engine, session.engine.transaction_bytes)
         return changes.run(session.default_isolation == "serializable", self.version_row, self.fences, apply,
-                           parameters,
-                           _GIVES_UP, commits)
+                           parameters, FALLBACK_ERRORS, commits)
