@@ -132,19 +132,6 @@ if TYPE_CHECKING:
 else:
     Value = _Known                       # uuid takes as long to load as a statement to run: see is_uuid()
 
-_CLASSES: dict[Kind, type] = {
-    Kind.BOOL: bool, Kind.INT: int, Kind.FLOAT: float, Kind.DECIMAL: Decimal, Kind.TEXT: str, Kind.BYTES: bytes,
-    Kind.DATE: datetime.date, Kind.TIME: datetime.time, Kind.TIMESTAMP: datetime.datetime,
-    Kind.TIMESTAMPTZ: datetime.datetime, Kind.INTERVAL: Interval}
-
-
-def class_of(kind: Kind) -> type | None:
-    """The Python class of the values of a kind; None: there are several."""
-    if kind is Kind.UUID:
-        from uuid import UUID
-        return UUID
-    return _CLASSES.get(kind)
-
 
 def uuid_class() -> type | None:
     """None: nobody has loaded it, so there are none."""
@@ -255,6 +242,20 @@ CIDR = Type(Kind.TEXT, form="cidr")
 MACADDR = Type(Kind.TEXT, form="macaddr")
 VOID = Type(Kind.TEXT, form="void")                      # of a function that returns nothing: ""
 ANY = Type(Kind.ANY)
+
+# The type that a scalar has by its class alone. An int may need a wider one, and a datetime with a zone is TIMESTAMPTZ.
+TYPES_BY_CLASS: dict[type, Type] = {
+    bool: BOOL, int: BIGINT, float: DOUBLE, Decimal: NUMERIC, str: TEXT, bytes: BYTES, datetime.date: DATE,
+    datetime.time: TIME, datetime.datetime: TIMESTAMP, Interval: INTERVAL}
+_CLASSES = {type_.kind: class_ for class_, type_ in TYPES_BY_CLASS.items()} | {Kind.TIMESTAMPTZ: datetime.datetime}
+
+
+def class_of(kind: Kind) -> type | None:
+    """The Python class of the values of a kind; None: there are several."""
+    if kind is Kind.UUID:
+        from uuid import UUID
+        return UUID
+    return _CLASSES.get(kind)
 
 
 def decimal(precision: int, scale: int = 0) -> Type:

@@ -24,7 +24,6 @@ import inspect
 import types
 import typing
 from collections.abc import Callable, Mapping, Sequence
-from decimal import Decimal
 from typing import TYPE_CHECKING, Any, get_args, get_origin
 from uuid import UUID
 
@@ -34,9 +33,7 @@ from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape
 from phantomdb.core.frontends import frontend
 from phantomdb.core.query.errors import InvalidDefinition
-from phantomdb.core.values import (
-    BOOL, BYTES, DATE, DOUBLE, INT, INTERVAL, JSON, NUMERIC, TEXT, TIME, TIMESTAMPTZ, UUID_TYPE, Interval, Type, array,
-)
+from phantomdb.core.values import INT, JSON, TIMESTAMPTZ, TYPES_BY_CLASS, UUID_TYPE, Type, array
 from phantomdb.frontends.graphql.compiler import (
     SCHEMA_FIELD, WHOLE_ROW, Arguments, Compiler, Member, RowSource, Run, SchemaField, Selection,
 )
@@ -53,9 +50,7 @@ Function = Callable[..., Any]
 CONTEXT = "context"                      # the parameter of a root field that is not an argument in GraphQL
 
 _TYPES: dict[Any, Type] = {
-    bool: BOOL, int: INT, float: DOUBLE, str: TEXT, bytes: BYTES, Decimal: NUMERIC, datetime.date: DATE,
-    datetime.time: TIME, datetime.datetime: TIMESTAMPTZ, Interval: INTERVAL, UUID: UUID_TYPE, dict: JSON, Any: JSON,
-    object: JSON}
+    **TYPES_BY_CLASS, int: INT, datetime.datetime: TIMESTAMPTZ, UUID: UUID_TYPE, dict: JSON, Any: JSON, object: JSON}
 
 
 class Context:

@@ -33,7 +33,7 @@ from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.result import Result, RowStream
 from phantomdb.core.query.session import StalePlan
 from phantomdb.core.query.values.parameters import own_values
-from phantomdb.core.values import BIGINT, INT, Interval, Kind, Type, array, uuid_class
+from phantomdb.core.values import BIGINT, INT, TYPES_BY_CLASS, Interval, Kind, Type, array, uuid_class
 from phantomdb.frontends.sql import parse
 from phantomdb.frontends.sql.collections import CollectionFields
 from phantomdb.frontends.sql.lifting import LONG_LIST, LongLists, Template, long_lists, row_text, template_of, unified
@@ -630,11 +630,9 @@ def _typical(values: Sequence[Any]) -> Any:
 
 # Classes whose values have one type. Of whole numbers, one of 64 bits serves for smaller ones too; of lists, each has
 # the type that its items give it.
-_UNIFORM = {bool, int, float, str, bytes, Decimal, datetime.date, datetime.time, datetime.datetime, datetime.timedelta,
-            Interval, dict, list}
+_UNIFORM = {*TYPES_BY_CLASS, datetime.timedelta, dict, list}
 # Classes that say enough about the type of a parameter for a fast statement that converts it.
-_PLAIN = {None.__class__, bool, int, float, str, bytes, Decimal, datetime.date, datetime.time,
-          datetime.datetime, Interval}
+_PLAIN = {*TYPES_BY_CLASS, None.__class__}
 
 
 def _are_among(known: set[type], classes: Collection[type]) -> bool:

@@ -28,18 +28,13 @@ from phantomdb.core.query.values import intervals, moments, numbers
 from phantomdb.core.query.values.arrays import read_array, write_array
 from phantomdb.core.query.values.json import read_json, text_of_json_string, write_json
 from phantomdb.core.values import (
-    BIGINT,
-    BOOL,
-    BYTES,
     DATE,
-    DOUBLE,
-    INTERVAL,
     JSON,
     NUMERIC,
     TEXT,
-    TIME,
     TIMESTAMP,
     TIMESTAMPTZ,
+    TYPES_BY_CLASS,
     UUID_TYPE,
     Enumeration,
     Interval,
@@ -130,9 +125,7 @@ def type_of(value: Any) -> Type:
     return type_
 
 
-_TYPES: dict[type, Type] = {bool: BOOL, int: BIGINT, float: DOUBLE, Decimal: NUMERIC, str: TEXT, bytes: BYTES,
-                            datetime.date: DATE, datetime.time: TIME, Interval: INTERVAL,
-                            dict: JSON, list: JSON, JsonNull: JSON}
+_TYPES: dict[type, Type] = {**TYPES_BY_CLASS, dict: JSON, list: JSON, JsonNull: JSON}
 
 # Classes of the document frontend, which core knows by name alone. They can only be converted to text.
 _DOCUMENT_TYPES = {"ObjectId": Type(Kind.OBJECT_ID), "Regex": Type(Kind.REGEX), "MinKey": Type(Kind.MIN_KEY),
