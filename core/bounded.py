@@ -1,7 +1,6 @@
-"""What is made once and kept for the next time, as long as there is room."""
+"""A cache of bounded size."""
 from __future__ import annotations
 
-import threading
 from typing import TypeVar
 
 K = TypeVar("K")
@@ -9,19 +8,23 @@ V = TypeVar("V")
 
 
 class Bounded(dict[K, V]):
-    """A dictionary that forgets what was put first. Reading it takes no lock."""
+    """A dictionary that evicts its oldest entries. Threads may share it. It has no lock, which a forked child could
+    inherit while another thread holds it."""
 
-    __slots__ = ("_most", "_mutex")
+    __slots__ = ("_capacity",)
 
-    def __init__(self, most: int) -> None:
+    def __init__(self, capacity: int) -> None:
         super().__init__()
-        self._most, self._mutex = most, threading.Lock()
+        self._capacity = capacity
 
     def put(self, key: K, value: V) -> V:
-        """The value."""
-        with self._mutex:
-            self.pop(key, None)                              # what comes again is among the last to go
-            self[key] = value
-            while len(self) > self._most:
-                self.pop(next(iter(self)), None)
+        """Stores `value` as the newest entry, and returns it."""
+        self.pop(key, None)
+        self[key] = value
+        while len(self) > self._capacity:
+            try:
+                oldest = next(iter(self), key)
+            except RuntimeError:                             # another thread has changed it between the two calls
+                continue
+            self.pop(oldest, None)
         return value

@@ -39,7 +39,6 @@ _OPERATORS = {"eq": "=", "missing": "=", "in": "=", "lt": "<", "lte": "<=", "gt"
 _DENIED = {"lt": ">=", "lte": ">", "gt": "<=", "gte": "<"}
 MAX_RANGES = 100_000                     # of $in; more become one scan
 RANGE_COST = 10.0                        # of starting another range, in documents read in key order
-KEPT_SHAPES = 200
 MOST_ALIKE = 8                           # values of one path that are compared to find the rarest
 COUNTED = 100                            # entries of an index at most, to compare several indexes
 MOST_SHARE, LEAST_SHARE = 0.1, 0.001     # of the documents that a condition is assumed to match
@@ -125,9 +124,7 @@ def _single(space: TransactionKeySpace, table: DocumentTable, filter_: Filter, s
     if choices is None:
         choices = _choices(table, filter_, sort, limit, hint, figures)
         if shape is not None:
-            if len(table.shapes) >= KEPT_SHAPES:
-                table.shapes.clear()
-            table.shapes[shape] = figures, choices
+            table.shapes.put(shape, (figures, choices))
     access_paths = [_access_path(space, table, choice, filter_.conjuncts, bool(sort)) for choice in choices]
     if len(access_paths) == 1 and not filter_.choices and filter_.tree != TRUE:
         return access_paths[0], 0.0, most                    # the cost is not needed

@@ -21,6 +21,7 @@ from bson.json_util import loads
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.values import document as _document
+from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Index, IndexState, Table
 from phantomdb.core.query.engine import QueryEngine
@@ -42,6 +43,7 @@ from phantomdb.frontends.document.indexes import ID_INDEX, has_all, shown_name
 from phantomdb.frontends.document.validators import Validator
 from phantomdb.frontends.document.values import MISSING, Document
 
+CACHED_SHAPES = 200                      # of filters, with the access paths that access.py has chosen for them
 ID = FLEXIBLE_KEY
 
 
@@ -62,7 +64,7 @@ class DocumentTable:
         self.validator = Validator(loads(self.table.validator)) if self.table.validator else None
         self.has_partial_indexes = any(index.predicate is not None for index in self.table.indexes)
         self.keys = KeySpace(engine.store.engine, ROWS_PREFIX)               # as committed, to estimate by
-        self.shapes: dict[Any, Any] = {}                     # the cache of access.py
+        self.shapes: Bounded[Any, Any] = Bounded(CACHED_SHAPES)
 
     # ---- indexes, for access.py
 

@@ -20,6 +20,7 @@ from graphql import (
 )
 
 from phantomdb.core._ext.text import graphql_text
+from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.planning.rewrite import walk
@@ -49,8 +50,9 @@ class DocumentLifter:
 
     def __init__(self, schema: Schema) -> None:
         self._schema = schema
-        self._templates: dict[str, Template | None] = {}     # by shape; None: it came once
-        self._operations: dict[Any, dict[str, Operation] | None] = {}        # by shape and fixed constants
+        self._templates: Bounded[str, Template | None] = Bounded(CACHED_SHAPES)      # by shape; None: it came once
+        # by shape and fixed constants
+        self._operations: Bounded[Any, dict[str, Operation] | None] = Bounded(CACHED_SHAPES)
         self._decisive: frozenset[str] = frozenset()
 
     def lift(self, text: str) -> LiftedDocument | None:
@@ -72,7 +74,7 @@ class DocumentLifter:
                 return None
             key = shape, template.fixed(constants)
             if key not in self._operations:
-                _put(self._operations, key, template.operations(constants))
+                self._operations.put(key, template.operations(constants))
             operations = self._operations.get(key)
             return None if operations is None else LiftedDocument(operations, template.variables(constants))
         except (GraphQLError, TypeError, ValueError):
@@ -83,13 +85,11 @@ class DocumentLifter:
         if len(shape) > SHAPE_CHARACTERS:
             return None
         if shape not in self._templates:
-            _put(self._templates, shape, None)
+            self._templates.put(shape, None)
             return None
         if not self._decisive:
             self._decisive = _DECISIVE.union(_of_partial_indexes(self._schema))
-        template = Template(self._schema, shape, self._decisive)
-        _put(self._templates, shape, template)
-        return template
+        return self._templates.put(shape, Template(self._schema, shape, self._decisive))
 
 
 class Template:
@@ -194,12 +194,6 @@ def with_locations(errors: Sequence[GraphQLFormattedError], text: str) -> list[G
         return get_location(source, starts[line - 1]).formatted
     return [{**error, "locations": [location(item["line"]) for item in error["locations"]]} if "locations" in error
             else error for error in errors]
-
-
-def _put(cache: dict[Any, Any], key: Any, value: Any) -> None:
-    while len(cache) >= CACHED_SHAPES:
-        cache.pop(next(iter(cache)), None)
-    cache[key] = value
 
 
 def _string(text: str) -> str:

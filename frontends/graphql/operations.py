@@ -22,6 +22,7 @@ from graphql import (
 )
 
 from phantomdb.core._ext.wire.json_writer import ConstantShape, ObjectShape, JsonShape
+from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.graphql.compiler import SCHEMA_FIELD, WHOLE_ROW, Compiler
 from phantomdb.frontends.graphql.connections import PAGE_ARGUMENTS
@@ -74,7 +75,7 @@ class Operation:
         if self.introspects and not schema.limits.introspection:
             raise RequestError([GraphQLError("Introspection is switched off here.")], INTROSPECTION_DISABLED)
         self._by_value, self._written = uses(schema, nodes)
-        self._forms: dict[Any, CompiledOperation] = {}
+        self._forms: Bounded[Any, CompiledOperation] = Bounded(CACHED_FORMS)
 
     @property
     def is_explained(self) -> bool:
@@ -107,10 +108,7 @@ class Operation:
         form = form, len(self.schema.untyped)
         compiled = self._forms.get(form)
         if compiled is None:
-            compiled = self._compile(slotted, len(parameters), inputs)
-            while len(self._forms) >= CACHED_FORMS:
-                self._forms.pop(next(iter(self._forms)), None)
-            self._forms[form] = compiled
+            compiled = self._forms.put(form, self._compile(slotted, len(parameters), inputs))
         return Request(compiled, parameters, variables)
 
     def variables(self, inputs: Mapping[str, Any]) -> tuple[VariableValues, VariableValues, Hashable, list[Any]]:

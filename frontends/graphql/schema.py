@@ -27,6 +27,7 @@ from graphql import (
     GraphQLString, specified_directives,
 )
 
+from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query import plan
@@ -53,6 +54,7 @@ from phantomdb.frontends.graphql.resolvers import Resolver, ResolverField, compu
 from phantomdb.frontends.graphql.scalars import JSON_SCALAR, output_type, scalar_of
 from phantomdb.frontends.graphql.subscriptions import LiveField, changes_field, steps_field
 
+CACHED_SEARCHES = 100                    # queries that mutations use to look up rows
 _MOMENT = scalar_of(TIMESTAMPTZ).graphql
 _AS_OF = GraphQLArgument(_MOMENT, description="Rows as they were at this moment.")
 _NOBODY = 0                              # the owner of fields that belong to no table
@@ -103,7 +105,7 @@ class Schema:
         # their known fields may change without a change of the catalog
         self.has_collections = any(entity.is_collection for entity in by_id.values())
         self.inputs = Inputs(self)
-        self.searches: dict[Hashable, plan.Query] = {}       # queries that mutations use to look up rows
+        self.searches: Bounded[Hashable, plan.Query] = Bounded(CACHED_SEARCHES)
         self.untyped: set[tuple[str, ...]] = set()           # fields that have another type in some document
         self._objects: dict[int, GraphQLObjectType] = {}
         self.connections, self.aggregates = Connections(self), Aggregates(self)

@@ -37,7 +37,6 @@ from phantomdb.frontends.graphql.slots import type_of, with_slots
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.schema import Schema
 
-CACHED_SEARCHES = 100                    # of one schema
 Row = tuple[Any, ...]
 Written = list[tuple[bytes, Row]]        # (row key, row)
 Values = dict[tuple[int, tuple[str, ...]], Any]              # by column and path of the field in it
@@ -247,9 +246,7 @@ class MutationWriter:
             links = [builder.compare("=", rows.source.value(item), value_of(builder, Slot(index), type_))
                      for index, (item, type_) in enumerate(zip(attributes, types, strict=True))]
             query = rows.query(rows.node(builder.both(*links, where(rows.source, test)), (), None, None))
-            while len(searches) >= CACHED_SEARCHES:
-                searches.pop(next(iter(searches)), None)
-            searches[key] = query
+            searches.put(key, query)
         result = self._run.session.executor.execute(query, self._run.rows, parameters, "")
         return [key for key, in result.fetchall()]
 
@@ -326,5 +323,5 @@ def _changed(entity: Entity, values: Values) -> Callable[[Row | None], list[Any]
 
 def _with(document: Any, path: tuple[str, ...], value: Any) -> dict[str, Any]:
     """A copy of a document with another value at a path."""
-    searches = document if isinstance(document, dict) else {}
-    return {**searches, path[0]: value if len(path) == 1 else _with(searches.get(path[0]), path[1:], value)}
+    members = document if isinstance(document, dict) else {}
+    return {**members, path[0]: value if len(path) == 1 else _with(members.get(path[0]), path[1:], value)}

@@ -16,6 +16,7 @@ from decimal import Decimal
 from typing import Any
 
 from phantomdb.core._ext.text import sql_text
+from phantomdb.core.bounded import Bounded
 from phantomdb.core.query.errors import QueryError
 from phantomdb.frontends.sql.parse import Node, Statement, names_of, part
 
@@ -34,16 +35,14 @@ class Template:
     def __init__(self, count: int, free: Collection[int]) -> None:
         self.free = tuple(sorted(free))
         self._fixed = tuple(index for index in range(count) if index not in free)
-        self._texts: dict[tuple[Any, ...], str] = {}
+        self._texts: Bounded[tuple[Any, ...], str] = Bounded(TEXTS_MAX)
 
     def text(self, original: str, constants: Sequence[Any]) -> str:
         """The text with parameters, which is the same for the same fixed constants."""
         key = tuple([constants[index] for index in self._fixed])
         text = self._texts.get(key)
         if text is None:
-            if len(self._texts) >= TEXTS_MAX:
-                self._texts.clear()
-            text = self._texts[key] = _with_parameters(original, self.free)
+            text = self._texts.put(key, _with_parameters(original, self.free))
         return text
 
     def original_position(self, original: str, text: str, position: int) -> int:

@@ -10,6 +10,7 @@ import hashlib
 from collections.abc import Callable
 from typing import Any
 
+from phantomdb.core.bounded import Bounded
 from phantomdb.core.storage.transactions import HOLD_MAX_S, name_of
 
 TURNS = 1000                             # calls that take turns after a conflict; then it runs without again
@@ -20,7 +21,7 @@ class Turns:
     """One client's record of which functions take turns."""
 
     def __init__(self) -> None:
-        self._left: dict[str, int] = {}
+        self._left: Bounded[str, int] = Bounded(FUNCTIONS_MAX)
         self._slow: set[str] = set()                         # others must not wait for these
 
     def number(self, function: Callable[..., Any], *, has_failed: bool) -> int | None:
@@ -29,9 +30,7 @@ class Turns:
         left = TURNS if has_failed else self._left.get(name, 0)
         if not left:
             return None
-        if len(self._left) >= FUNCTIONS_MAX:
-            self._left.clear()
-        self._left[name] = left - 1
+        self._left.put(name, left - 1)
         return int.from_bytes(hashlib.blake2b(name.encode(), digest_size=8).digest(), "big", signed=True)
 
     def note(self, function: Callable[..., Any], took_s: float) -> None:

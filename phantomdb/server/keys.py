@@ -23,6 +23,7 @@ from typing import Literal
 
 import msgspec
 
+from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.roles import Role
 
@@ -141,7 +142,7 @@ class KeyRing:
         self._state: tuple[int, ...] | None = None           # of the file when it was read
         self._reported: tuple[int, ...] | None = None        # the state at the last call of have_changed()
         self._keys: dict[str, Key] = {}
-        self._checked: dict[bytes, Key] = {}                 # verified keys, by a digest of the whole key
+        self._checked: Bounded[bytes, Key] = Bounded(REMEMBERED_MAX)     # verified keys, by a digest of the whole key
 
     @property
     def is_empty(self) -> bool:
@@ -166,7 +167,9 @@ class KeyRing:
             state = None
         if state != self._state:
             self._keys = {key.id: key for key in read(self._file)}
-            self._checked = {digest: key for digest, key in self._checked.items() if self._keys.get(key.id) == key}
+            for digest, key in list(self._checked.items()):
+                if self._keys.get(key.id) != key:
+                    self._checked.pop(digest, None)
             self._state = state
 
     def has(self, key: Key) -> bool:
@@ -192,6 +195,4 @@ class KeyRing:
 
     def remember(self, text: str, key: Key) -> None:
         if self._keys.get(key.id) == key:                    # not if it was removed while it was checked
-            while len(self._checked) >= REMEMBERED_MAX:
-                del self._checked[next(iter(self._checked))]
-            self._checked[hashlib.sha256(text.encode()).digest()] = key
+            self._checked.put(hashlib.sha256(text.encode()).digest(), key)

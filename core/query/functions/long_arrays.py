@@ -9,6 +9,8 @@ from collections.abc import Callable, Collection, Sequence
 from threading import local
 from typing import Any
 
+from phantomdb.core.bounded import Bounded
+
 LONG_ARRAY = 20                          # arrays of this length or more get an index
 _CACHED_MAX = 4                          # arrays per thread
 
@@ -17,7 +19,7 @@ Key = Callable[[Any], Any]
 
 class _Cache(local):
     def __init__(self) -> None:
-        self.by_array: dict[tuple[int, Any], tuple[list[Any], Key, Any]] = {}
+        self.by_array: Bounded[tuple[int, Any], tuple[list[Any], Key, Any]] = Bounded(_CACHED_MAX)
 
 
 _cache = _Cache()
@@ -31,9 +33,7 @@ def _cached(items: list[Any], key: Key, make: Callable[[list[Any], Key], Any]) -
 
 
 def _store(items: list[Any], key: Key, make: Callable[[list[Any], Key], Any], index: Any) -> Any:
-    if len(_cache.by_array) >= _CACHED_MAX:
-        _cache.by_array.clear()
-    _cache.by_array[id(items), make] = items, key, index
+    _cache.by_array.put((id(items), make), (items, key, index))
     return index
 
 

@@ -20,6 +20,7 @@ from importlib import import_module
 from typing import Any, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass, replace
+from phantomdb.core.bounded import Bounded
 from phantomdb.core.query.errors import DatatypeMismatch, UndefinedFunction
 from phantomdb.core.query.functions.index import NAMES
 from phantomdb.core.query.values import coercion
@@ -107,9 +108,9 @@ _OVERLOADS: dict[str, list[Overload]] = {}
 _RANKS = {module: rank for rank, module in enumerate(NAMES)}
 _RANKS_OF_OVERLOADS: dict[str, list[int]] = {}
 _VOLATILITIES: dict[str, Volatility | None] = {}            # by name; None: its overloads differ
-FOUND_MAX = 4096
+CACHED_RESOLUTIONS = 4096
 _Key = tuple[str, tuple[Type, ...], tuple[bool, ...]]
-_FOUND: dict[_Key, tuple[Sequence[Overload] | None, int, Resolved | None]] = {}
+_RESOLUTIONS: Bounded[_Key, tuple[Sequence[Overload] | None, int, Resolved | None]] = Bounded(CACHED_RESOLUTIONS)
 
 
 def register(overload: Overload) -> Overload:
@@ -179,16 +180,14 @@ def resolve(name: str, types: Sequence[Type], *, untyped: Sequence[bool] | None 
     candidates = overloads(name)
     key = (name, tuple(types), free)
     # the cached result holds as long as no overload has been added since
-    known, count, resolved = _FOUND.get(key, (None, 0, None))
-    if known is candidates and count == len(candidates) and resolved is not None:
+    cached_candidates, count, resolved = _RESOLUTIONS.get(key, (None, 0, None))
+    if cached_candidates is candidates and count == len(candidates) and resolved is not None:
         return resolved
     fits = [fit for overload in candidates if overload.accepts_count(len(types))
             and (fit := _fit(overload, types, free)) is not None]
     if fits:
         best = min(fits, key=lambda fit: fit[0])[1]          # min() takes the first registered of equal costs
-        if len(_FOUND) >= FOUND_MAX:
-            _FOUND.clear()
-        _FOUND[key] = (candidates, len(candidates), best)
+        _RESOLUTIONS.put(key, (candidates, len(candidates), best))
         return best
     shown = ["unknown" if u else str(coercion.without_parameters(t)) for t, u in zip(types, free, strict=True)]
     if name in _FORMS:                                       # these parts of the language take values of one type

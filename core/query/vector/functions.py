@@ -25,6 +25,7 @@ from decimal import Decimal
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core.bounded import Bounded
 from phantomdb.core.query import context
 from phantomdb.core.query.vector import casts as cast_duckdb, zones as vector_zones
 from phantomdb.core.query.values import casts
@@ -57,12 +58,12 @@ if TYPE_CHECKING:
     import duckdb
 
 _DIVIDE = "numeric quotient"
+_RAISED_MAX = 1000                       # the most errors kept, in case translate() never collects them
 # Errors raised by our functions, by the number in the text DuckDB makes of them. Taken out by translate().
-_raised: dict[int, BaseException] = {}
+_raised: Bounded[int, BaseException] = Bounded(_RAISED_MAX)
 _numbers = itertools.count(1)
 _lists: dict[int, list[Any]] = {}       # long array arguments, by the number that stands for them in the SQL text
 _CHECKED_ROWS = 64                       # rows computed between two checks for cancellation
-_RAISED_MAX = 1000                       # the most errors kept, in case translate() never collects them
 
 
 class VectorFunctions:
@@ -451,9 +452,7 @@ def _as_array(values: list[Any], encode: Callable[[Any], Any] | None, type_: Any
 
 def _stash(error: BaseException) -> RuntimeError:
     number = next(_numbers)
-    while len(_raised) >= _RAISED_MAX:
-        _raised.pop(next(iter(_raised)), None)
-    _raised[number] = error
+    _raised.put(number, error)
     return RuntimeError(f"phantomdb raised {number}.")
 
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import bson
 
 from phantomdb.core._ext.rows.document_rows import STALE
+from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.document.watching import now
 from phantomdb.frontends.document.wire.messages import MESSAGE, OPTIONS, encoded
@@ -57,16 +58,14 @@ class CachedFinds:
     """The cached finds of one connection."""
 
     def __init__(self) -> None:
-        self._finds: dict[bytes, Find] = {}
+        self._finds: Bounded[bytes, Find] = Bounded(FINDS_MAX)
 
     def learn(self, data: bytes, collection: Collection, namespace: str) -> None:
         """Caches the message `data` of a find_one() that the general path has run."""
         parts = _parts(data)
         if parts is not None:
-            if len(self._finds) == FINDS_MAX:
-                self._finds.clear()
             head = encoded({"id": bson.Int64(0), "ns": namespace})[4:-1] + b"\x04firstBatch\0"
-            self._finds[parts[1]] = Find(collection, head)
+            self._finds.put(parts[1], Find(collection, head))
 
     def answer(self, context: Context, data: bytes) -> bytes | None:
         """The answer to a message; None: use the general path."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.definition import create_database
 from phantomdb.core.roles import Role
 from phantomdb.frontends.document.collection import Collection
@@ -23,16 +24,14 @@ class Context:
     def __init__(self, session: Session, shared: Shared) -> None:
         self.session, self.shared = session, shared
         self.documents = DocumentDatabase(lambda: self.session)
-        self._collections: dict[tuple[str, str], Collection] = {}
+        self._collections: Bounded[tuple[str, str], Collection] = Bounded(COLLECTIONS_MAX)
 
     def collection(self, command: Command) -> Collection:
         """The collection of a command. InvalidName."""
         key = command.database, command.collection
         collection = self._collections.get(key)
         if collection is None:
-            if len(self._collections) >= COLLECTIONS_MAX:
-                self._collections.clear()
-            collection = self._collections[key] = self.documents.collection(command.collection)
+            collection = self._collections.put(key, self.documents.collection(command.collection))
         return collection
 
     def make_database(self) -> None:

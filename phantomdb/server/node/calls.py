@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from phantomdb import __version__
 from phantomdb.client.errors import Unauthorized, described
 from phantomdb.client.types import type_to_wire
+from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import InvalidArgument, NotLeader, SnapshotClosed
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.result import Result
@@ -75,7 +76,7 @@ class Calls(FileCalls):
         self._texts: dict[str, int] = {}                     # statements that the client may name by a number
         self._by_number: list[str] = []
         self._columns: dict[int, tuple[Any, Any]] = {}       # of their results, as the client knows them
-        self.collections: dict[str, Any] = {}                # cached for use outside transactions
+        self.collections: Bounded[str, Any] = Bounded(COLLECTIONS_MAX)       # for use outside transactions
         self._results: dict[int, Iterator[Any]] = {}         # unfetched pages, by number
         self._streams: dict[int, Stream] = {}
         self._snapshots: dict[int, Snapshot] = {}
@@ -399,9 +400,7 @@ class Calls(FileCalls):
             return self._frontend("document").collection(name)
         collection = self.collections.get(name)
         if collection is None:
-            if len(self.collections) == COLLECTIONS_MAX:
-                self.collections.clear()
-            collection = self.collections[name] = self.session.frontend("document").collection(name)
+            collection = self.collections.put(name, self.session.frontend("document").collection(name))
         return collection
 
     def call_find(self, collection: str, arguments: dict[str, Any]) -> Answer:
