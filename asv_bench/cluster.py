@@ -61,7 +61,7 @@ class Client:
     """One with a request on its way."""
 
     def __init__(self, address: str, name: str, number: int) -> None:
-        self.link: Link = link_to(_place(address))
+        self.link: Link = link_to(_host_and_port(address))
         self._calls, self._client = 0, number
         self.ask("hello", {"version": 1, "key": "", "database": "main", "session": os.urandom(16)})
         self.send = getattr(self, name)
@@ -94,7 +94,7 @@ class Client:
                                                               VALUE.decode()]])
 
 
-def _place(address: str) -> tuple[str, int]:
+def _host_and_port(address: str) -> tuple[str, int]:
     host, _, port = address.rpartition(":")
     return host, int(port)
 

@@ -1,7 +1,7 @@
-"""Advisory locks: numbers that programs agree upon, so that of many one runs a migration or a nightly job.
+"""Advisory locks: numbers that programs agree on, so that only one of them runs a migration or a nightly job.
 
-A holder may take a lock several times, and must give it back as often; those taken for a transaction go with its end.
-Others may share a lock that is only shared. They lock nothing but each other out.
+A holder may take a lock several times and must release it as often; a lock taken for a transaction ends with it.
+Several holders may have a shared lock. Advisory locks block only each other, never reads or writes.
 """
 from __future__ import annotations
 
@@ -12,35 +12,35 @@ from collections.abc import Callable
 
 from phantomdb.core.errors import RetryableConflict
 
-Key = tuple[str, tuple[int, ...]]                        # database, and one number or two; they never meet
-CHECK_S, LONGEST_CHECK_S = 0.1, 0.5                      # between looks at whether a waiting statement is to end
+Key = tuple[str, tuple[int, ...]]                        # database, and one number or two: separate key spaces
+CHECK_S, LONGEST_CHECK_S = 0.1, 0.5                      # between checks whether a waiting statement must end
 
 
 class AdvisoryHolder:
-    """A session as the locks see it; what it holds goes with it."""
+    """A session as a holder of locks. They are released when it is garbage collected."""
 
     def __init__(self, locks: AdvisoryLocks) -> None:
         self._locks, self.number = locks, id(self)
 
     def __del__(self) -> None:
-        self._locks.gone.append(self.number)                 # the garbage collector may come by at any line below
+        self._locks.gone.append(self.number)                 # only queued: the collector may run at any line below
 
 
 class AdvisoryLocks:
-    """Of one database folder. All methods may be called from any thread."""
+    """The advisory locks of one database folder. Any thread may call any method."""
 
     def __init__(self) -> None:
         self._mutex = threading.RLock()                      # guards what follows
-        # Who holds a lock, and how often: (is it shared, is it for a transaction).
+        # For each lock and holder, how often it was taken, by (is it shared, is it for a transaction).
         self._held: dict[Key, dict[int, Counter[tuple[bool, bool]]]] = {}
-        # The longest first; each is told when its turn may have come, and not all at once.
+        # The longest waiter first. Each has its own condition, so that a release does not wake them all.
         self._waiting: dict[int, tuple[Key, bool, threading.Condition]] = {}
-        self.gone: deque[int] = deque()                      # holders whose locks are to be given back
+        self.gone: deque[int] = deque()                      # holders whose locks must be released
 
     def acquire(self, holder: int, key: Key, *, is_shared: bool, is_local: bool, timeout_s: float | None,
                 check: Callable[[], None]) -> bool:
-        """Whether `holder` has the lock now; `timeout_s` None: it waits as long as it takes. `check` is called
-        meanwhile and may end the wait by an error. RetryableConflict: a deadlock."""
+        """Whether `holder` got the lock. With `timeout_s` None it waits without limit. `check` is called during the
+        wait and may end it by raising. RetryableConflict: a deadlock."""
         end = None if timeout_s is None else time.monotonic() + timeout_s
         pause_s = CHECK_S
         with self._mutex:
@@ -50,9 +50,8 @@ class AdvisoryLocks:
                         return False
                     if holder not in self._waiting:
                         self._waiting[holder] = key, is_shared, threading.Condition(self._mutex)
-                    if self._is_circle(holder):
-                        error = RetryableConflict("deadlock detected: each of some sessions waits for an advisory lock "
-                                                 "of another")
+                    if self._is_deadlocked(holder):
+                        error = RetryableConflict("deadlock detected: sessions wait for each other's advisory locks")
                         error.sqlstate = "40P01"
                         raise error
                     left_s = pause_s if end is None else min(pause_s, end - time.monotonic())
@@ -65,7 +64,7 @@ class AdvisoryLocks:
             return True
 
     def release(self, holder: int, key: Key, *, is_shared: bool) -> bool:
-        """Gives back one that was taken for the session; False: there is none."""
+        """Releases one hold that was taken for the session; False: there is none."""
         with self._mutex:
             counts = self._held.get(key, {}).get(holder, Counter())
             if not counts[is_shared, False]:
@@ -75,7 +74,7 @@ class AdvisoryLocks:
             return True
 
     def release_all(self, holder: int, *, are_local: bool | None = None) -> None:
-        """Gives back all, or all of one kind."""
+        """Releases the holder's transaction locks, or its session locks; None: both."""
         with self._mutex:
             for key in [key for key, holders in self._held.items() if holder in holders]:
                 counts = self._held[key][holder]
@@ -85,16 +84,16 @@ class AdvisoryLocks:
                 self._clean(holder, key)
 
     def is_held_by(self, holder: int) -> bool:
-        """Whether it has any lock."""
+        """Whether `holder` has any lock."""
         with self._mutex:
             return any(holder in holders for holders in self._held.values())
 
-    # ---- the condition is held in all that follows
+    # ---- the methods below are called with the mutex held
 
     def _is_taken(self, holder: int, key: Key, is_shared: bool) -> bool:
         while self.gone:
             self.release_all(self.gone.popleft())
-        return bool(self._in_the_way(holder, key, is_shared))
+        return bool(self._blockers(holder, key, is_shared))
 
     def _clean(self, holder: int, key: Key) -> None:
         if not any(self._held[key][holder].values()):
@@ -107,17 +106,17 @@ class AdvisoryLocks:
                 if not is_shared:
                     break
 
-    def _in_the_way(self, holder: int, key: Key, is_shared: bool) -> list[int]:
+    def _blockers(self, holder: int, key: Key, is_shared: bool) -> list[int]:
         return [other for other, counts in self._held.get(key, {}).items()
                 if other != holder and (not is_shared or counts[False, False] or counts[False, True])]
 
-    def _is_circle(self, holder: int) -> bool:
+    def _is_deadlocked(self, holder: int) -> bool:
         seen: set[int] = set()
         waiting = [holder]
         while waiting:
-            one = waiting.pop()
-            if one in self._waiting:
-                others = set(self._in_the_way(one, *self._waiting[one][:2])) - seen
+            waiter = waiting.pop()
+            if waiter in self._waiting:
+                others = set(self._blockers(waiter, *self._waiting[waiter][:2])) - seen
                 if holder in others:
                     return True
                 seen |= others

@@ -1,4 +1,4 @@
-"""The embedded database as a program holds it: keyspace, snapshots, transactions, upkeep."""
+"""The embedded database as a program uses it: keys and values, snapshots, transactions, queries, maintenance."""
 from __future__ import annotations
 
 import contextlib
@@ -37,14 +37,14 @@ RUN_TIMEOUT_S = 30.0
 
 
 class KeyValue(Resource, KeySpace):
-    """`db.kv`: ordered bytes to bytes. get, put, delete, multi_get, write, scan, delete_range are inherited."""
+    """`db.kv`: an ordered map from bytes to bytes, with get, put, delete, multi_get, write, scan and delete_range."""
 
     def __init__(self, use: Use) -> None:
         super().__init__(use.instance.store.engine, KV_PREFIX)
-        self._use = use                                          # keeps it open as long as the keyspace is used
+        self._use = use                                          # keeps the database open while this object lives
 
     def snapshot(self, as_of: AsOf = None) -> Snapshot:
-        """The keyspace as of now, or as of an earlier moment inside the retention window."""
+        """A read-only view of the keys as they are now, or as of an earlier moment inside the retention window."""
         timestamp = timestamp_of(as_of)
         if timestamp and not isinstance(as_of, int):
             self._use.instance.store.check_moment(timestamp)
@@ -59,7 +59,7 @@ lead(KeyValue, KEY_VALUE)
 
 
 class _Closed:
-    """Stands for the store and the keys of a database that was closed while others in this process go on using it."""
+    """Replaces `store` and `kv` of a closed Database whose store is still used by others in this process."""
 
     is_closed = True
 
@@ -74,8 +74,10 @@ class _Closed:
 
 
 class Database(Resource):
-    """An open database. All threads may share it; use it in a `with` statement or close() it. Who opens a folder that
-    this process has open gets one of its own on the same store, which closes with the last of them."""
+    """An open database. All threads may share it. Use it in a `with` statement, or call close().
+
+    Opening a folder that this process already has open returns another Database on the same store. The store closes
+    when the last of them is closed."""
 
     store: LocalStore
     kv: KeyValue
@@ -85,7 +87,7 @@ class Database(Resource):
         self._instance = self._use.instance
         self.store, self.kv = self._instance.store, KeyValue(self._use)
         self._mutex = threading.Lock()
-        self._threads = threading.local()                        # the session of each
+        self._threads = threading.local()                        # each thread's session
         self._sessions: weakref.WeakSet[Session] = weakref.WeakSet()     # all of them; guarded by the mutex
 
     @property
@@ -98,35 +100,37 @@ class Database(Resource):
 
     @property
     def timestamp(self) -> int:
-        """Commit timestamp of the newest visible commit."""
+        """The timestamp of the newest visible commit."""
         self.store.check_usable()
         return int(self.store.engine.visible_timestamp)
 
     def transaction(self, *, isolation: Isolation = "serializable") -> Transaction:
-        """A new transaction; strictly serializable unless `isolation` says less (docs/transactions.md)."""
+        """Begins a transaction. It is strictly serializable unless `isolation` is "snapshot" or "read committed"
+        (docs/transactions.md)."""
         return Transaction(self.store, KV_PREFIX, isolation, None, self._instance, self._use)
 
     def run(self, function: Callable[[Transaction], T], *, isolation: Isolation = "serializable",
             timeout_s: float = RUN_TIMEOUT_S) -> T:
-        """Calls `function(txn)`, commits and returns its result; starts again on a conflict. The function must
-        therefore have no effect besides those on the transaction."""
+        """Calls `function(txn)`, commits, and returns the function's result. After a conflict it retries for up to
+        `timeout_s`, so the function must have no side effects outside the transaction."""
         return run(lambda age: Transaction(self.store, KV_PREFIX, isolation, age, self._instance, self._use), function,
                    timeout_s=timeout_s)
 
     @property
     def queries(self) -> QueryEngine:
-        """What sessions share; made when the first one needs it."""
+        """The state that sessions share; created when the first session needs it."""
         self.store.check_usable()
         return self._instance.queries
 
     def session(self, name: str = "main", user: str = "phantomdb", role: Role = Role.ADMIN) -> Session:
-        """A new session on the database `name` in it: for frontends. Programs use sql() or phantomdb.dbapi."""
+        """A new session on the logical database `name`. This is for frontends; programs use sql() or
+        phantomdb.dbapi."""
         from phantomdb.core.query.session import Session
         return Session(self, name, user, role)
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
-        """Runs SQL: the statements of a text in a transaction of their own, unless it begins one. Parameters are `?`,
-        `$1` or `:name`. Each thread has a session to itself."""
+        """Runs SQL. All statements of `text` run in one transaction, unless the text has its own BEGIN. Parameters are
+        written `?`, `$1` or `:name`. Each thread has its own session."""
         execute: Callable[..., Result] | None = getattr(self._threads, "sql", None)
         if execute is None:
             execute = self._threads.sql = self.frontend("sql").execute
@@ -134,56 +138,58 @@ class Database(Resource):
 
     def graphql(self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
                 ) -> GraphqlResponse:
-        """Runs a GraphQL operation on the schema that the tables make: the result has `.data`, `.errors`, and `.json`,
-        the whole response as bytes."""
+        """Runs a GraphQL operation on the schema that is derived from the tables. The result has `.data`, `.errors`,
+        and `.json`, which is the whole response as bytes."""
         result: GraphqlResponse = self.frontend("graphql").execute(text, variables, operation_name)
         return result
 
     def collection(self, name: str) -> Any:
-        """The collection `name`, or a SQL table as one, with the methods of PyMongo's collections. All threads may
-        share it: each call runs in the session of its thread."""
+        """The collection or SQL table `name`, with the methods of PyMongo's collections. All threads may share it: each
+        call runs in the calling thread's session."""
         return self.documents.collection(name)
 
     def create_collection(self, name: str, **options: Any) -> Any:
-        """A collection with options, such as `validator={"$jsonSchema": ...}`. One without is made by its first
-        document."""
+        """Creates a collection with options, such as `validator={"$jsonSchema": ...}`. A collection without options
+        need not be created: its first document does that."""
         return self.documents.create_collection(name, **options)
 
     def list_collection_names(self) -> list[str]:
-        """Of collections and tables."""
+        """The names of all collections and tables."""
         names: list[str] = self.documents.list_collection_names()
         return names
 
     @property
     def documents(self) -> Any:
-        """All collections: create_collection(), list_collection_names() and what else PyMongo's databases have."""
+        """The document database, with create_collection(), list_collection_names() and the other methods of PyMongo's
+        databases."""
         return self.frontend("document")._for_threads(self._thread_session)
 
     def frontend(self, name: str) -> Any:
-        """The frontend `name` over this thread's session. All frontends share that session, and so the transaction
-        that one of them may have begun."""
+        """The frontend `name` in this thread's session. All frontends share that session, and with it any transaction
+        that one of them has begun."""
         return self._thread_session().frontend(name)
 
     def _thread_session(self) -> Session:
-        """The session of the thread that calls."""
+        """The calling thread's session."""
         session: Session | None = getattr(self._threads, "session", None)
         if session is None:
             self.store.check_usable()
             session = self._instance.session()
             with self._mutex:
                 self._sessions.add(session)
-            self._threads.session, self._threads.end = session, _End(session)
+            self._threads.session, self._threads.end = session, _SessionCloser(session)
         return session
 
     def load(self, table: str, data: Any, columns: Sequence[str] | None = None, *, schema: str = "public",
              create: bool = False, **form: Any) -> int:
-        """Adds the rows of an Arrow table or reader, a pandas or polars frame, or anything else with
-        __arrow_c_stream__ to a table; how many. All become visible at once, or none does. Columns go by name, or in the
-        order of `columns`; those not given get their defaults. `create`: where there is no such table, one is
-        made with the columns of the data. Errors as of INSERT; LimitExceeded.
+        """Adds rows to a table and returns their number. All become visible at once, or none does.
 
-        `data` may be the path of a file; how it is written is found out, or said as `phantomdb import` takes it:
-        load("sale", "sale.csv.gz", dates="dmy"). What was guessed is a warning (FileGuess)."""
+        `data` is an Arrow table or reader, a pandas or polars frame, or anything else with __arrow_c_stream__. Columns
+        are matched by name, or taken in the order of `columns`; missing ones get their defaults. With `create`, a table
+        that does not exist is created with the columns of the data. Raises the errors of INSERT, and LimitExceeded.
+
+        `data` may also be the path of a file. Its format is detected, or set with the options of `phantomdb import`:
+        load("sale", "sale.csv.gz", dates="dmy"). A guess is reported as a FileGuess warning."""
         if isinstance(data, str | os.PathLike):
             from phantomdb.core.query.transfer.importing import Importer, Quiet, load_path
             return load_path(lambda job: Importer(self.frontend("sql"), job, Quiet).run(), table, os.fspath(data),
@@ -195,34 +201,34 @@ class Database(Resource):
         return load(self.session(), table, data, columns, schema=schema)
 
     def stats(self) -> dict[str, Any]:
-        """Figures of the moment: levels, amplification, memory, counters."""
+        """Current statistics: levels, amplification, memory, counters."""
         result = self.store.stats()
         upkeep = self._instance.parts().get("upkeep")
         result.update(NO_UPKEEP if upkeep is None else upkeep.figures())
         return result
 
     def sync(self) -> None:
-        """Everything committed so far is on disk when it returns, whatever the durability."""
+        """Waits until everything committed so far is on disk, whatever the `durability` option says."""
         self.store.sync()
 
     def flush(self) -> None:
-        """Brings everything committed so far into tables."""
+        """Writes everything committed so far to table files."""
         self.store.flush()
 
     def compact(self) -> None:
-        """Merges everything into the bottom level and drops what nobody can read any more."""
+        """Merges everything into the bottom level and drops the versions that can no longer be read."""
         self.store.compact()
 
     def checkpoint(self, path: str | os.PathLike[str], since: str | os.PathLike[str] | None = None) -> None:
-        """A second database at `path` (which must not exist) with the state of now; tables are shared by hard links,
-        so it costs little time and space. On another file system they are copied, but for those that an earlier copy
-        `since` has, too."""
+        """Copies the database, as it is now, to `path`, which must not exist. Table files are shared by hard links, so
+        this takes little time and space. On another file system they are copied, except those that the earlier
+        checkpoint `since` already has."""
         from phantomdb.core.maintenance import checkpoint
         checkpoint(self.store, path, since)
 
     def verify(self, progress: Callable[[str, int, int], None] | None = None) -> dict[str, int]:
-        """Reads and checks every byte of tables and value files, and whether the indexes of tables have the entries of
-        their rows; CorruptionError names the first damage."""
+        """Checks every byte of the table and value files, and that the indexes of tables agree with their rows.
+        CorruptionError names the first damage."""
         from phantomdb.core.maintenance import verify_store
         counts = verify_store(self.store, progress)
         if any(True for _ in KeySpace(self.store.engine, CATALOG_PREFIX).scan(None, None, False, 1)):
@@ -232,35 +238,35 @@ class Database(Resource):
         return counts
 
     def ingest(self, pairs: Iterable[tuple[bytes, bytes]]) -> int:
-        """Adds sorted, distinct (key, value) pairs as finished tables, past log and memtable; all become visible at
-        once. Returns how many there were."""
+        """Adds sorted, distinct (key, value) pairs directly as table files, bypassing log and memtable, and returns
+        their number. All become visible at once."""
         return self.store.ingest(KV_PREFIX, pairs)
 
     def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> Iterator[Any]:
-        """Committed batches in commit order: those after `from_ts` (default: after now), then live ones as they
-        come. Ends after `timeout_s` without a commit; None waits for ever."""
+        """Yields committed batches in commit order: those after `from_ts` (default: now), then new ones as they are
+        committed. Ends after `timeout_s` without a commit; None waits forever."""
         from phantomdb.core.storage.feed import watch
         return watch(self.store, KV_PREFIX, from_ts, timeout_s)
 
     def changes(self, tables: Iterable[str] | None = None, since: int | None = None, *,
                 timeout_s: float | None = None) -> ChangeStream:
-        """watch() for tables: commits that changed rows of `tables` ("item" or "schema.item"; None: any), decoded, each
-        row as it was and as it is. `since` is the timestamp of the last batch that was seen (None: from now on).
-        UndefinedTable; FeedLost: `since`, or the reader, is too far back."""
+        """Like watch(), for tables: yields the commits that changed rows of `tables` ("item" or "schema.item"; None:
+        all), with each row before and after the change. `since` is the timestamp of the last batch that the caller has
+        seen (None: start now). Raises UndefinedTable, and FeedLost if `since` or the reader is too far behind."""
         from phantomdb.core.tables.live import ChangeStream
-        wanted = None if tables is None else self.queries.table_ids(tables)
-        return ChangeStream(self.queries.live, wanted, since, timeout_s)
+        table_ids = None if tables is None else self.queries.table_ids(tables)
+        return ChangeStream(self.queries.live, table_ids, since, timeout_s)
 
     def live(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> LiveQuery:
-        """The result of a SQL query, kept up to date: first the whole of it, then what has changed in it, after each
-        commit that matters to it. Iterate over it, or phantomdb.aio.each() does in asyncio; close() ends it. Errors of
-        the query."""
+        """Subscribes to the result of a SQL query. The first update is the whole result; later ones say what commits
+        have changed in it. Iterate over it (in asyncio with phantomdb.aio.each()), and end it with close(). Raises the
+        errors of the query."""
         query: LiveQuery = self.frontend("sql").live(text, parameters)
         return query
 
     def close(self) -> None:
-        """Waits for calls in flight, flushes, and closes all files. Closing twice is fine; after Ctrl-C, the second one
-        ends what the first began."""
+        """Waits for calls in progress, flushes, and closes all files. Calling it again is harmless, and finishes a
+        close that Ctrl-C has interrupted."""
         if self._instance.store.engine.in_child:
             return
         if not self.store.is_closed:
@@ -288,9 +294,9 @@ class Database(Resource):
         return f"<phantomdb.Database {self.path!r}{' closed' if self.store.is_closed else ''}>"
 
 
-class _End:
-    """Of a thread: what it has locked is free then, and what it has begun is rolled back. Its session alone would wait
-    for the garbage collector."""
+class _SessionCloser:
+    """Closes a thread's session when the thread ends, which releases its locks and rolls back its transaction.
+    Otherwise that would wait for the garbage collector."""
 
     def __init__(self, session: Session) -> None:
         self._session = session

@@ -4,8 +4,8 @@
     class Options(Declared):
         threads: int = number(16, 1, 1000, "threads", "statements that run at a time")
 
-The checks, the tables of the documentation and the options of the command line (cli/declared.py) are made from that, so
-they cannot disagree with each other. A changed copy comes from dataclasses.replace, which checks again.
+The checks, the tables in the documentation and the command line's options (cli/declared.py) are all derived from the
+fields, so they cannot disagree. dataclasses.replace makes a changed copy and checks it again.
 """
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from phantomdb.core.errors import InvalidArgument
 
 
 def number(default: float | None, low: float, high: float, unit: str, meaning: str) -> Any:
-    """In [low, high]; whole unless `low` is a float. With the default None it may be that, too."""
+    """A number in [low, high]: an integer unless `low` is a float. None is allowed if it is the default."""
     return field(default=default, metadata={
         "kind": type(low), "low": low, "high": high, "unit": unit, "meaning": meaning})
 
@@ -31,17 +31,17 @@ def flag(default: bool, meaning: str) -> Any:
 
 
 def folder(meaning: str) -> Any:
-    """The path of one; None by default."""
+    """The path of a folder; None by default."""
     return field(default=None, metadata={"kind": str, "unit": "path", "meaning": meaning})
 
 
 def texts(meaning: str) -> Any:
-    """Any number of them, none by default; the command line's option may be repeated."""
+    """Any number of strings, none by default; on the command line the option may be repeated."""
     return field(default=(), metadata={"kind": tuple, "unit": "text", "meaning": meaning})
 
 
 def thing(meaning: str) -> Any:
-    """An object that only a program can give; None by default."""
+    """An object, which only a program can pass; None by default."""
     return field(default=None, metadata={"kind": object, "unit": "", "meaning": meaning})
 
 

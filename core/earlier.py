@@ -1,4 +1,4 @@
-"""A database as it was at an earlier moment, out of one that still has the versions of then."""
+"""Restores a database to an earlier moment, from a source that still has the versions of that moment."""
 from __future__ import annotations
 
 import contextlib
@@ -22,18 +22,18 @@ PREFIXES = range(256)                    # each kind of data has its own: core/c
 
 @contextlib.contextmanager
 def everything_at(store: LocalStore, timestamp: int) -> Iterator[list[tuple[int, Snapshot]]]:
-    """All kinds of data by their prefixes, as of one moment. SnapshotTooOld."""
+    """(prefix, snapshot) for each kind of data, all at `timestamp`. SnapshotTooOld."""
     with contextlib.ExitStack() as stack:
         yield [(prefix, stack.enter_context(KeySpace(store.engine, prefix).snapshot_at(timestamp)))
                for prefix in PREFIXES]
 
 
 def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -> None:
-    """Makes a database at `path`, which must not exist or be an empty folder, with what `source` had at that moment.
-    SnapshotTooOld: its versions are gone; InvalidArgument: it has nothing as late."""
+    """Creates a database at `path` with what `source` held at `as_of`. `path` must not exist, or be an empty folder.
+    SnapshotTooOld: those versions are gone. InvalidArgument: `as_of` is later than the newest commit."""
     moment, target = timestamp_of(as_of), os.path.abspath(os.fspath(path))
     if moment > source.timestamp and not isinstance(as_of, int):
-        raise InvalidArgument(f"the newest commit there is of {moment_of(source.timestamp):%Y-%m-%d %H:%M:%S} UTC; "
+        raise InvalidArgument(f"the newest commit there is from {moment_of(source.timestamp):%Y-%m-%d %H:%M:%S} UTC; "
                               "a later backup may have that moment")
     files = source.store.file_system
     if files.exists(target) and files.list_dir(target):

@@ -1,8 +1,7 @@
 """Every error a PhantomDB database raises, in one catalogue.
 
-`code` is the contract: stable across releases, safe to test and to log. The class is for `except`,
-the message for people and says what to do next. `retry` tells whether the same call may succeed
-when simply made again.
+`code` is the contract: stable across releases, safe to test and to log. The class is for `except`. The message is for
+people and says what to do next. `retry` tells whether the same call may succeed if it is repeated.
 """
 from __future__ import annotations
 
@@ -69,11 +68,11 @@ class TransactionClosed(PhantomError):
 class RetryableConflict(PhantomError):
     code, retry = "conflict", True
     advice = "another transaction changed what this one read; run it again (db.run does)"
-    sqlstate: str                        # of a deadlock and a wait that took too long; others are 40001
+    sqlstate: str                        # set for a deadlock and a lock timeout; otherwise 40001 applies
 
     @property
     def holder(self) -> int:
-        """The number of a transaction at "read committed" that was in the way; 0: it was none."""
+        """The number of the "read committed" transaction that caused the conflict; 0 if there is none."""
         return self.offset or 0
 
 
@@ -87,11 +86,11 @@ class WritesStopped(PhantomError):
 
 
 class ReadOnlyDatabase(PhantomError):
-    code, advice = "read_only_database", "the database was opened to be read, or its folder may not be written"
+    code, advice = "read_only_database", "the database was opened read-only, or its folder is not writable"
 
 
 class InvalidArgument(PhantomError, ValueError):
-    code, advice = "invalid_argument", "an argument makes no sense"
+    code, advice = "invalid_argument", "an argument is invalid"
 
 
 class NewerFormat(PhantomError):
@@ -119,12 +118,12 @@ class FeedLost(PhantomError):
 
 
 class NotLeader(PhantomError):
-    """Of several servers, another one takes this call; nothing was done. Clients go there by themselves."""
+    """Another node of the cluster must take this call; nothing was done. Clients redirect automatically."""
 
     code, retry = "not_leader", True
     advice = "another node of the cluster takes the writes"
     leader: str | None = None                                # its host:port, if it is known
-    url: str | None = None                                   # of its HTTP
+    url: str | None = None                                   # its HTTP address
 
 
 class CommitUnknown(PhantomError):
@@ -150,15 +149,15 @@ _exiting = threading.Event()
 
 
 def note_exit() -> None:
-    """The interpreter has begun to end."""
+    """Records that the interpreter is shutting down."""
     _exiting.set()
 
 
 def unless_exiting(error: BaseException) -> BaseException:
-    """What to raise in a call that the end of its database ends. Daemon threads run on while the interpreter ends:
-    theirs end without a word."""
-    is_left = _exiting.is_set() and threading.current_thread() is not threading.main_thread()
-    return SystemExit() if is_left else error
+    """What to raise in a call whose database was closed under it. While the interpreter shuts down, daemon threads get
+    SystemExit instead of `error`, so that they exit silently."""
+    is_exiting = _exiting.is_set() and threading.current_thread() is not threading.main_thread()
+    return SystemExit() if is_exiting else error
 
 
 def database_closed(*arguments: Any, **more: Any) -> BaseException:

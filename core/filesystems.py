@@ -1,7 +1,7 @@
 """File systems for tests: a disk in memory that can lose power, and one that fails on command.
 
-Open a database on one of them to see what your program does when the machine dies at the worst
-moment or the disk says no:
+Open a database on one of them to see what your program does when the machine dies at the worst moment or the disk
+fails:
 
     disk = MemoryFileSystem()
     ...                                     # work on a database that lives on `disk`
@@ -15,10 +15,10 @@ To crash at every single step, count the steps of one run, then repeat it with a
             raise PowerCut
     disk.before_operation = power_cut
 
-storage/memory_disk.py tells what survives a power cut, and by which rules.
+storage/memory_disk.py describes what survives a power cut.
 
-Both classes speak the protocol of `phantomdb.core._ext.storage.files.BridgedFileSystem`, written down below
-as FileSystemLike and FileLike.
+Both classes implement the protocol that `phantomdb.core._ext.storage.files.BridgedFileSystem` needs: FileSystemLike and
+FileLike below.
 """
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class LockLike(Protocol):
     """A lock that is held."""
 
     def release(self) -> None:
-        """Lets others in."""
+        """Releases the lock."""
 
 
 class FileLike(Protocol):
@@ -62,7 +62,7 @@ class FileLike(Protocol):
         """Length in bytes."""
 
     def close(self) -> None:
-        """Gives the handle back."""
+        """Closes the handle."""
 
 
 class FileSystemLike(Protocol):
@@ -72,7 +72,7 @@ class FileSystemLike(Protocol):
         """Opens with mode READ, CREATE or WRITE of phantomdb.core._ext.storage.files."""
 
     def rename(self, source: str, target: str) -> None:
-        """Renames, replacing what had the name."""
+        """Renames a file, replacing `target` if it exists."""
 
     def link(self, source: str, target: str) -> None:
         """Gives a file a second name."""
@@ -87,10 +87,10 @@ class FileSystemLike(Protocol):
         """The names in a folder."""
 
     def make_dir(self, path: str) -> None:
-        """Makes a folder; fine when it is there already."""
+        """Creates a folder, unless it exists."""
 
     def exists(self, path: str) -> bool:
-        """Whether the name is there."""
+        """Whether the path exists."""
 
     def lock(self, path: str) -> LockLike:
         """Takes the lock or raises DatabaseLocked."""
@@ -102,7 +102,7 @@ class _Fault:
     path_contains: str
     passes: int                      # matching operations still let through
     errno: int
-    remaining: int | None            # failures still to come; None: for ever
+    remaining: int | None            # failures still to come; None: no limit
     short_write: bool
 
 
@@ -116,8 +116,8 @@ class FaultyFileSystem:
         disk = FaultyFileSystem(MemoryFileSystem())
         disk.fail(operation="sync", path_contains="log", after=2)    # the third sync of a log file fails
 
-    A failed sync is as treacherous as on Linux: when `inner` is a MemoryFileSystem, what was written
-    can still be read but does not reach the disk by the next sync either.
+    A failed sync behaves as on Linux: when `inner` is a MemoryFileSystem, the written data can still be read, but not
+    even the next sync makes it durable.
 
     failures          how many operations were made to fail so far
     """

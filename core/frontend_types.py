@@ -1,4 +1,4 @@
-"""What a frontend is: a language over the rows of the core (frontends.py)."""
+"""The interfaces of a frontend, which is a language over the rows of the core (see frontends.py)."""
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -9,7 +9,7 @@ if TYPE_CHECKING:
 
 
 class Frontend(Protocol):
-    """One language. It may also have `routes(service)`, as a part of the server has (docs/server.md)."""
+    """One language. It may also have `routes(service)`, which adds routes to the server (docs/server.md)."""
 
     name: str
 
@@ -18,27 +18,27 @@ class Frontend(Protocol):
 
 
 class Connection(Protocol):
-    """One client of a protocol: bytes in, bytes out. Whoever calls it has the socket; one call at a time."""
+    """One client of a protocol: bytes in, bytes out. The caller owns the socket, and makes one call at a time."""
 
-    is_open: bool                        # False: nothing more is to be read, and the socket is closed
+    is_open: bool                        # False: the caller stops reading and closes the socket
 
     def receive(self, data: bytes) -> bytes:
-        """What to send back for what has come; requests may come in pieces, and several at once."""
+        """The bytes to send in reply to `data`. Requests may arrive in pieces, or several at once."""
 
 
 @runtime_checkable
 class WireFrontend(Frontend, Protocol):
-    """One with a protocol of its own."""
+    """A frontend with its own wire protocol."""
 
-    port: int                            # where its clients look for it
+    port: int                            # its default port
 
     def connect(self, login: Callable[[str | None], Session]) -> Connection:
-        """For a new client. `login(key)` gives the session of whoever has this key of the server, and login(None) that
-        of somebody who has shown none; PhantomError with the code "unauthorized" or "forbidden": not allowed."""
+        """A connection for a new client. `login(key)` returns a session for a key of the server, and login(None) one
+        for a client without a key. It refuses with a PhantomError whose code is "unauthorized" or "forbidden"."""
 
 
 class GraphqlResponse(Protocol):
-    """What a GraphQL request gives. `json`: the whole response as UTF-8; the others are its parts, decoded."""
+    """A GraphQL response. `json` is all of it as UTF-8; the other attributes are its decoded parts."""
 
     @property
     def json(self) -> bytes: ...

@@ -2,9 +2,8 @@
 
     entry point group phantomdb.frontends       sql = phantomdb.frontends.sql.frontend:SqlFrontend
 
-A frontend is a class with a `name` and the surfaces it offers: `session` is what programs talk to, `routes` what it
-adds to the HTTP server, `connect` a protocol of its own on a port of its own. A package with such an entry point, once
-installed, adds one.
+A frontend is a class with a `name` and the interfaces it offers: `session` for programs, `routes` for the HTTP server,
+`connect` for its own protocol on its own port. Installing a package with such an entry point adds a frontend.
 """
 from __future__ import annotations
 
@@ -18,7 +17,7 @@ GROUP = "phantomdb.frontends"
 
 
 def installed() -> list[str]:
-    """The names of all that entry points name."""
+    """The names of all installed frontends."""
     from importlib import metadata                           # it takes as long to load as a frontend
     return sorted({entry.name for entry in metadata.entry_points(group=GROUP)})
 
@@ -26,8 +25,8 @@ def installed() -> list[str]:
 @cache
 def frontend(name: str) -> Any:
     """A Frontend (frontend_types.py). FeatureNotSupported: none of this name is installed."""
-    # Our own are where their names say: to read the entry points of all packages takes longer than to load one. They
-    # are imported by that name, because core, which stands below them, may not import them.
+    # Our own frontends are found by module name, because reading the entry points of all packages takes longer than
+    # loading one. The import is dynamic because core is a lower layer and may not import them.
     package = f"phantomdb.frontends.{name}"
     try:
         module = import_module(f"{package}.frontend")

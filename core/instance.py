@@ -1,4 +1,4 @@
-"""A database that this process has open, and those who use it: all that open one folder share it.
+"""A database that this process has open, and its users: all that open the same folder share one instance.
 
     db = open("data")        --- Use --.
     again = open("data")     --- Use ---+--> Instance: the store, and what sessions share
@@ -37,17 +37,17 @@ MEMORY = ":memory:"                  # begins the path of a database without fil
 
 
 class Instance:
-    """An open store with what its sessions share. Sessions of threads hold this one, and no Use: they are part of
-    cycles, and would keep the database open until the garbage collector comes by."""
+    """An open store and the state that its sessions share. The sessions of threads refer to it, not to a Use: they are
+    in reference cycles, and would keep the database open until the garbage collector runs."""
 
     def __init__(self, path: str | os.PathLike[str], options: Options) -> None:
-        self.given_options = replace(options, create=True)
+        self.requested_options = replace(options, create=True)
         if str(path).startswith(MEMORY) and options.file_system is None:
             from phantomdb.core.storage.memory_disk import MemoryFileSystem
             path, options = f"/{path}", replace(options, file_system=MemoryFileSystem(can_crash=False))
         self.store = _store(path, options)
         self._folder = None if options.file_system is not None else _folder(path)
-        self.use_count = 0                                       # guarded by the lock of its place
+        self.use_count = 0                                       # guarded by the lock of its _Slot
         self._mutex = threading.Lock()
         self._queries: QueryEngine | None = None                 # guarded by the mutex
         if needs_upkeep(self.store.engine):
@@ -60,12 +60,12 @@ class Instance:
         return not self.store.is_closed and not self.store.engine.in_child
 
     def is_at(self, path: str | os.PathLike[str]) -> bool:
-        """Whether its folder is still there: people remove one to begin anew, or put a copy in its place."""
+        """Whether `path` is still the folder that was opened: users delete a folder, or replace it with a copy."""
         return self._folder is None or self._folder == _folder(path)
 
     @property
     def queries(self) -> QueryEngine:
-        """Made when the first session needs it."""
+        """Created when the first session needs it."""
         with self._mutex:
             if self._queries is None:
                 self.store.check_usable()
@@ -81,13 +81,13 @@ class Instance:
         return KeyTransaction(self.store, KV_PREFIX, isolation)
 
     def parts(self) -> dict[str, Any]:
-        """Those of the sessions' parts that somebody has needed so far."""
+        """The parts of the QueryEngine that have been created so far."""
         with self._mutex:
             return {} if self._queries is None else vars(self._queries)
 
     def close(self) -> None:
-        """Waits for calls in flight, flushes, and closes all files. Ctrl-C may end it at any place: calling it again
-        goes on there."""
+        """Waits for calls in progress, flushes, and closes all files. If Ctrl-C interrupts it, another call finishes
+        the work."""
         if self.store.engine.in_child:
             return
         _instances.discard(self)
@@ -98,7 +98,7 @@ class Instance:
         self.store.close()
 
     def abandon(self) -> None:
-        """Nobody refers to it any more: ends without flushing, as the log has everything."""
+        """Closes an instance that nothing refers to. It does not flush, since the log has everything."""
         if not self.store.engine.in_child and (upkeep := self.parts().get("upkeep")) is not None:
             upkeep.stop(waits=False)
         self.store.abandon()
@@ -107,10 +107,10 @@ class Instance:
 def _store(path: str | os.PathLike[str], options: Options) -> LocalStore:
     text = os.fsdecode(path)
     if text.startswith("~") and options.file_system is None and not os.path.exists(text):
-        raise InvalidArgument(f'"{text}": only shells know what ~ is; os.path.expanduser() does, too')
+        raise InvalidArgument(f'"{text}": only a shell expands ~; use os.path.expanduser()')
     if options.file_system is None and (not text or (_ADDRESS.fullmatch(text) and not os.path.exists(text))):
-        raise InvalidArgument(f'"{text}" is no folder; phantomdb.connect() takes the address of a server, '
-                              "phantomdb://HOST:PORT" if text else 'a folder is expected; "." is the one you are in')
+        raise InvalidArgument(f'"{text}" is not a folder; phantomdb.connect() takes the address of a server, '
+                              "phantomdb://HOST:PORT" if text else 'a folder is expected; "." is the current one')
     hold_standard_files()
     if not options.read_only:
         try:
@@ -124,7 +124,7 @@ def _store(path: str | os.PathLike[str], options: Options) -> LocalStore:
 
 
 def _folder(path: str | os.PathLike[str]) -> tuple[int, int] | None:
-    """Which one is there, whatever its name."""
+    """The identity of the folder at `path`, (device, inode); None if there is none."""
     try:
         status = os.stat(path)
     except FileNotFoundError:
@@ -132,8 +132,8 @@ def _folder(path: str | os.PathLike[str]) -> tuple[int, int] | None:
     return status.st_dev, status.st_ino
 
 
-class _Place:
-    """A folder, or the name of a database without files."""
+class _Slot:
+    """Holds the open instance of one folder, or of one named database in memory."""
 
     def __init__(self) -> None:
         self.lock = threading.RLock()                            # held while the instance opens or closes
@@ -141,14 +141,14 @@ class _Place:
 
 
 class Use:
-    """One who uses an instance, until close() or until nothing refers to it."""
+    """One user's reference to an instance. It lasts until close(), or until it is garbage collected."""
 
-    def __init__(self, instance: Instance, place: _Place) -> None:
-        self.instance, self._place, self._is_open = instance, place, True
+    def __init__(self, instance: Instance, slot: _Slot) -> None:
+        self.instance, self._slot, self._is_open = instance, slot, True
         instance.use_count += 1
 
     def close(self) -> None:
-        """Once is enough, but when Ctrl-C has ended it, again."""
+        """Call it again if Ctrl-C has interrupted it."""
         self._end(self.instance.close)
 
     def __del__(self) -> None:
@@ -156,38 +156,38 @@ class Use:
             self._end(self.instance.abandon)
 
     def _end(self, close: Callable[[], None]) -> None:
-        if self.instance.store.engine.in_child:                  # the lock may be one that nobody will give back
+        if self.instance.store.engine.in_child:                  # a thread of the parent may have held the lock
             return
-        with self._place.lock:
+        with self._slot.lock:
             if not self._is_open:
                 return
             if self.instance.use_count == 1:
                 close()
-                if self._place.instance is self.instance:
-                    self._place.instance = None
+                if self._slot.instance is self.instance:
+                    self._slot.instance = None
             self._is_open = False
             self.instance.use_count -= 1
 
 
 def use(path: str | os.PathLike[str], options: Options | None) -> Use:
-    """The database at `path`, which is opened unless this process has it open; None: with whatever options.
-    InvalidArgument: it is open with others."""
+    """A Use of the database at `path`, which is opened unless this process has it open. `options` None accepts any.
+    InvalidArgument: it is open with other options."""
     key = _key(path, options)
-    place = _Place() if key is None else _places.setdefault(key, _Place())
-    with place.lock:
-        instance = place.instance
+    slot = _Slot() if key is None else _slots.setdefault(key, _Slot())
+    with slot.lock:
+        instance = slot.instance
         if instance is not None and instance.is_usable and not instance.is_at(path):
             instance.abandon()                                   # it would write into what is there now
         if instance is None or not instance.is_usable:
-            instance = place.instance = Instance(path, options or Options())
-        elif options is not None and replace(options, create=True) != instance.given_options:
+            instance = slot.instance = Instance(path, options or Options())
+        elif options is not None and replace(options, create=True) != instance.requested_options:
             raise InvalidArgument(f"{os.fspath(path)} is open in this process with other options; close it first, or "
-                                  "give none")
-        return Use(instance, place)
+                                  "pass no options")
+        return Use(instance, slot)
 
 
 def _key(path: str | os.PathLike[str], options: Options | None) -> str | None:
-    """Equal for what is to be one database; None: it is always a new one."""
+    """The key under which opens share an instance; None: each open makes a new one."""
     if path == MEMORY or (options is not None and options.file_system is not None):
         return None
     name = os.fspath(path)
@@ -195,15 +195,15 @@ def _key(path: str | os.PathLike[str], options: Options | None) -> str | None:
 
 
 def _begin_upkeep(reference: weakref.ref[Instance]) -> None:
-    """Loads what tables need, in a thread of its own: the program may want bytes only."""
+    """Loads the query layer in a background thread, so that a program that uses only `kv` does not wait for it."""
     with contextlib.suppress(DatabaseClosed):
         if (instance := reference()) is not None:
             _ = instance.queries
 
 
-_places: weakref.WeakValueDictionary[str, _Place] = weakref.WeakValueDictionary()
-_instances: weakref.WeakSet[Instance] = weakref.WeakSet()        # that are open
-os.register_at_fork(after_in_child=_places.clear)                # their locks may be held by threads that are not there
+_slots: weakref.WeakValueDictionary[str, _Slot] = weakref.WeakValueDictionary()
+_instances: weakref.WeakSet[Instance] = weakref.WeakSet()        # the open ones
+os.register_at_fork(after_in_child=_slots.clear)                 # threads of the parent may have held their locks
 
 
 def _abandon_all() -> None:

@@ -1,4 +1,4 @@
-"""Names that people look for who know another library, and where the same is here: said by the AttributeError."""
+"""Hints for users of other libraries: the AttributeError for a name they know says what to use instead."""
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -34,15 +34,15 @@ RESULT = {
 
 
 def missing(owner: object, name: str, instead: Mapping[str, str], others: str = "") -> NoReturn:
-    """`others`: what to say of a name that may be a user's."""
+    """Raises the AttributeError. `others`: the hint for any other public name, such as a collection's."""
     hint = instead.get(name) or ("" if name.startswith("_") else others)
     raise AttributeError(f"{type(owner).__name__!r} object has no attribute {name!r}{hint and '; here: ' + hint}",
                          name=name, obj=owner)
 
 
 class Elsewhere:
-    """An attribute that is not there, but says where the same is. For classes whose attributes are read for each
-    statement: __getattr__() would make that slower."""
+    """A missing attribute that raises with a hint. It is for classes whose attributes are read for each statement,
+    which __getattr__() would slow down."""
 
     def __init__(self, name: str, instead: Mapping[str, str]) -> None:
         self._name, self._instead = name, instead
@@ -51,7 +51,7 @@ class Elsewhere:
         missing(owner if instance is None else instance, self._name, self._instead)
 
     def __set__(self, instance: object, _value: object) -> NoReturn:
-        missing(instance, self._name, self._instead)         # it would have no effect
+        missing(instance, self._name, self._instead)         # setting it would have no effect
 
 
 def lead(cls: type, instead: Mapping[str, str]) -> None:

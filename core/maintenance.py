@@ -1,4 +1,4 @@
-"""Looking after a database as a whole: a copy, a check of everything, and repair of what is damaged."""
+"""Maintenance of a whole database: checkpoint, verification and repair."""
 from __future__ import annotations
 
 from phantomdb.core.storage.checkpoint import checkpoint

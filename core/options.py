@@ -20,7 +20,7 @@ _KIB, _MIB, _TIB = 1 << 10, 1 << 20, 1 << 40
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Options(Declared):
-    """Everything one may choose when opening a database. Only `partitions` is fixed at creation."""
+    """The options for opening a database. Only `partitions` is fixed at creation."""
 
     create: bool = flag(True, "make a new database where there is none; otherwise that is an error")
     read_only: bool = flag(
@@ -90,7 +90,7 @@ class Options(Declared):
         "object that does all file work, for tests and simulation; by default the disk")
 
     def __post_init__(self) -> None:
-        Declared.__post_init__(self)                         # super() does not know a class with slots
+        Declared.__post_init__(self)                         # super() fails in a dataclass with slots
         if self.file_system is not None and not callable(getattr(self.file_system, "open", None)):
             raise InvalidArgument(f"file_system must be an object like phantomdb.core.filesystems.MemoryFileSystem, "
                                   f"not {self.file_system!r}")
@@ -101,11 +101,11 @@ class Options(Declared):
 
     @property
     def memtable_capacity_bytes(self) -> int:
-        """What one memtable of one partition holds. `partitions` None counts as 1: resolve it first."""
+        """The capacity of one memtable of one partition. `partitions` None counts as 1, so resolve it first."""
         share = self.memtable_bytes // limits.MAX_MEMTABLES // (self.partitions or 1)
         return max(share, limits.MIN_MEMTABLE_BYTES)
 
     @property
     def transaction_bytes(self) -> int:
-        """What one transaction may have written in memory: in each partition five of the eighths of its memtables."""
+        """The bytes of writes that one transaction may keep in memory: five eighths of each partition's memtables."""
         return self.memtable_capacity_bytes * limits.MAX_MEMTABLES * (self.partitions or 1) * 5 // 8

@@ -1,4 +1,4 @@
-"""Regular expressions that are compiled when they are first used: no process waits for those that it never needs."""
+"""Regular expressions that are compiled on first use, so that a process does not pay for those it never needs."""
 from __future__ import annotations
 
 import re
@@ -6,7 +6,7 @@ from typing import Any
 
 
 class _Pattern:
-    """Stands for a re.Pattern, whose methods become its own as they are asked for."""
+    """A proxy for a re.Pattern. It caches each attribute of the pattern when that is first read."""
 
     def __init__(self, text: str, flags: int) -> None:
         self._text, self._flags = text, flags
@@ -18,6 +18,6 @@ class _Pattern:
 
 
 def pattern(text: str, flags: int = 0) -> re.Pattern[str]:
-    """re.compile(text, flags), later."""
+    """Like re.compile(text, flags), but compiles on first use."""
     compiled: Any = _Pattern(text, flags)
     return compiled  # type: ignore[no-any-return]

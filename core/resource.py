@@ -1,12 +1,12 @@
-"""What is open, and ends when nothing refers to it any more."""
+"""The base class of objects that are open, and close when nothing refers to them."""
 from __future__ import annotations
 
 from typing import NoReturn
 
 
 class Resource:
-    """Base of databases, transactions, connections and subscriptions. They are neither copied nor pickled: the end of
-    a copy would end the original."""
+    """Base of databases, transactions, connections and subscriptions. They cannot be copied or pickled, because closing
+    the copy would close the original."""
 
     __slots__ = ()
 

@@ -1,11 +1,11 @@
-"""What a session may do. Each role may do what those before it may.
+"""What a session may do. Each role includes the ones before it.
 
     READER    read
     WRITER    change rows, take values of sequences, lock; make a collection by its first document, as in MongoDB
-    ADMIN     change what there is (tables, collections, indexes, ...), use files of the machine the database is on
+    ADMIN     change definitions (tables, collections, indexes, ...), use files on the database's machine
 
-A program that has opened the database is its ADMIN. Sessions for others get their role when they are made, and nothing
-they can say changes it. `Session.run`, `Session.define` and the fast statements check it, for all languages at once.
+A program that has opened the database is its ADMIN. Other sessions get their role when they are created, and no
+statement can change it. `Session.run`, `Session.define` and the fast statements check it for all languages.
 """
 from __future__ import annotations
 

@@ -5,8 +5,8 @@ import os
 
 
 def hold_standard_files() -> None:
-    """Their numbers, 0 to 2, are never those of other files: a warning of any library would be written into a
-    database's log, or to a client."""
+    """Opens /dev/null on those of the descriptors 0 to 2 that are closed. Otherwise another file would get the number,
+    and a library's warning could be written into a database's log, or to a client."""
     for number in range(3):
         try:
             os.fstat(number)

@@ -1,4 +1,4 @@
-"""What a thread does may have to end before it is done. Whoever works or waits for long asks from time to time.
+"""Cancellation of a thread's work. Code that works or waits for a long time calls check() regularly.
 
     a statement, a call of a client --sets--> thread.check <--asks-- locks, loads
 """
@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 
 class _Thread(threading.local):
-    """`check`: raises the error by which what runs here is to end, if it is."""
+    """`check` raises if the work of this thread must stop."""
 
     check: Callable[[], None] | None = None
 
@@ -18,6 +18,6 @@ thread = _Thread()
 
 
 def check() -> None:
-    """The error by which the caller is to end."""
+    """Raises if the work of the calling thread must stop."""
     if thread.check is not None:
         thread.check()

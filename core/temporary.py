@@ -1,4 +1,4 @@
-"""Folders for temporary files. They go with the program, or with the next one if it was killed.
+"""Folders for temporary files. A program removes its own; if it is killed, the next program does.
 
     /tmp/phantomdb-k3v9x2ab/    alive         locked by the program that made the folder, as long as it lives
                                 duckdb_...    what queries spill
@@ -16,7 +16,7 @@ ALIVE = "alive"
 
 
 class TemporaryFolder(tempfile.TemporaryDirectory[str]):
-    """In `parent`; None: in the system's folder for temporary files."""
+    """A folder in `parent`; None: in the system's folder for temporary files."""
 
     def __init__(self, parent: str | None = None) -> None:
         remove_left(parent)
@@ -24,7 +24,7 @@ class TemporaryFolder(tempfile.TemporaryDirectory[str]):
         lock = os.path.join(self.name, ALIVE)
         self._alive = open(f"{lock}.new", "w")               # noqa: SIM115 - as long as the folder is there
         fcntl.flock(self._alive, fcntl.LOCK_EX)
-        os.rename(self._alive.name, lock)                    # whoever finds it finds it locked
+        os.rename(self._alive.name, lock)                    # so it is never seen unlocked
 
     def cleanup(self) -> None:
         super().cleanup()
@@ -32,7 +32,7 @@ class TemporaryFolder(tempfile.TemporaryDirectory[str]):
 
 
 def remove_left(parent: str | None = None) -> None:
-    """Removes the folders of programs that are no more."""
+    """Removes the folders of programs that have ended."""
     with contextlib.suppress(OSError), os.scandir(parent or tempfile.gettempdir()) as entries:
         for entry in entries:
             if entry.name.startswith(PREFIX) and entry.is_dir(follow_symlinks=False):

@@ -1,4 +1,4 @@
-"""Transactions as programs see them: what all languages do in one is one unit of work.
+"""Transactions as programs use them. One transaction spans keys, SQL, documents and GraphQL.
 
     with db.transaction() as txn:          commits at the end of the block, rolls back on an exception
         balance = txn.kv.get(b"a")
@@ -20,13 +20,14 @@ if TYPE_CHECKING:
 
 
 class Transaction(KeyTransaction):
-    """A unit of work: everything or nothing, as if alone. For one thread at a time."""
+    """A unit of work that takes effect completely or not at all, isolated from others. As a context manager it commits
+    at the end of the block, or rolls back on an exception. Use it in one thread at a time."""
 
     def __init__(self, store: LocalStore, prefix: int, isolation: Isolation, age: int | None, instance: Instance,
                  use: Use | None) -> None:
         self._instance, self._use = instance, use        # keeps the database open until the end
-        self._session: Session | None = None             # of all frontends in this transaction
-        self._joined: _Joined | None = None              # what that session has
+        self._session: Session | None = None             # shared by all frontends in this transaction
+        self._joined: _Joined | None = None              # this transaction as that session sees it
         super().__init__(store, prefix, isolation, age)
 
     def _begin_holding(self, function: Callable[..., Any] | None = None) -> None:
@@ -35,8 +36,8 @@ class Transaction(KeyTransaction):
             self._joined.follow(self)
 
     def commit(self) -> int:
-        """Applies all writes at once; returns the commit timestamp. RetryableConflict: nothing was applied.
-        IntegrityViolation: a deferred constraint does not hold; rolled back."""
+        """Applies all writes at once and returns the commit timestamp. Raises RetryableConflict after a conflict, and
+        IntegrityViolation if a deferred constraint is violated; the transaction is then rolled back."""
         session, self._session = self._session, None
         try:
             if session is not None:
@@ -55,7 +56,7 @@ class Transaction(KeyTransaction):
         return timestamp
 
     def rollback(self) -> None:
-        """Ends the transaction without effect."""
+        """Discards all writes and ends the transaction."""
         self.core.rollback()
         self._locks.release_all(self._holder)
         if self._session is not None:
@@ -64,22 +65,22 @@ class Transaction(KeyTransaction):
         self._use = None
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
-        """Runs SQL in this transaction. A statement that fails is undone; the transaction goes on."""
+        """Runs SQL in this transaction. A statement that fails is undone, and the transaction stays open."""
         result: Result = self.frontend("sql").execute(text, parameters)
         return result
 
     def graphql(self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
                 ) -> GraphqlResponse:
-        """Runs a GraphQL operation in this transaction; as Database.graphql()."""
+        """Like Database.graphql(), in this transaction."""
         result: GraphqlResponse = self.frontend("graphql").execute(text, variables, operation_name)
         return result
 
     def collection(self, name: str) -> Any:
-        """Database.collection() in this transaction."""
+        """Like Database.collection(), in this transaction."""
         return self.frontend("document").collection(name)
 
     def frontend(self, name: str) -> Any:
-        """A session of the frontend `name` in this transaction; all of them see the same rows."""
+        """The frontend `name` in this transaction. All frontends see the same rows."""
         self.core.check_open()
         if self._session is None:
             self.use(self._instance.session())
@@ -87,15 +88,15 @@ class Transaction(KeyTransaction):
         return self._session.frontend(name)
 
     def use(self, session: Session) -> None:
-        """The session that frontends of this transaction run in; by default one that may do everything."""
+        """Sets the session in which this transaction's frontends run. The default is one with the admin role."""
         joined = _Joined(self)
         session.join(joined)
         self._session, self._joined = session, joined
 
 
 class _Joined(KeyTransaction):
-    """A transaction as its session has it: whoever began the other ends it. Else the two were a cycle, and one that is
-    forgotten would keep its locks until the garbage collector comes by."""
+    """A session's view of a Transaction, which only the Transaction's owner ends. A direct reference would make a
+    cycle, and a forgotten transaction would keep its locks until the garbage collector runs."""
 
     def __init__(self, transaction: Transaction) -> None:
         self.isolation, self.core, self.kv = transaction.isolation, transaction.core, transaction.kv

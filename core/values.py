@@ -1,4 +1,4 @@
-"""The value types, once for all frontends: what a column, an expression and a stored field can be.
+"""The value types that all frontends share: those of columns, expressions and stored fields.
 
     kind         Python value                      stored order
     null         None                              before or after all others, as the key says
@@ -17,7 +17,7 @@
     json         dict, list, str, int, ...         core/documents.py
     array        list of one element type          element by element, the shorter first
 
-A type is a value: compare and hash it. The numbers of Kind are on disk, in catalog and records: they never change.
+Types are values that can be compared and hashed. The numbers of Kind are stored on disk and never change.
 """
 from __future__ import annotations
 
@@ -106,7 +106,7 @@ JSON_NULL = JsonNull()
 
 
 def _infinite(has_clock: bool, has_zone: bool, sign: int) -> object:
-    from phantomdb.core.query.values.infinite import infinite             # few have any
+    from phantomdb.core.query.values.infinite import infinite             # rarely needed
     return infinite(has_clock, has_zone, sign)
 
 
@@ -114,7 +114,7 @@ _objects.register_values(Interval, JSON_NULL, _infinite)
 
 
 def _load_document_classes() -> None:
-    """By name: core stands below the frontends and may not import them."""
+    """Imports dynamically, because core is a lower layer and may not import the frontends."""
     try:
         import_module("phantomdb.frontends.document.values")
     except ModuleNotFoundError as error:
@@ -134,21 +134,21 @@ else:
 
 
 def uuid_class() -> type | None:
-    """None: nobody has loaded it, so there are none."""
+    """The class UUID; None if its module is not loaded, in which case no value can be one."""
     module = sys.modules.get("uuid")
     return None if module is None else module.UUID
 
 
 def is_uuid(value: object) -> bool:
-    """isinstance(value, UUID), for those who have not loaded the class."""
+    """isinstance(value, UUID) without importing the module."""
     uuid_type = uuid_class()
     return uuid_type is not None and isinstance(value, uuid_type)
 
 
 @dataclass(frozen=True, slots=True)
 class Enumeration:
-    """CREATE TYPE name AS ENUM (labels): an object of the catalog, and part of the types of its values, which are
-    texts. Their order is that of the labels: the builder of plans sees to it (core/query/functions/enumerations.py)."""
+    """CREATE TYPE name AS ENUM (labels): a catalog object, and part of the type of its values. The values are texts;
+    the plan builder makes them sort in the order of the labels (core/query/functions/enumerations.py)."""
 
     id: int
     schema: int
@@ -162,7 +162,7 @@ class Type:
 
     kind: Kind
     bits: int = 0                        # int: 16, 32, 64; float: 32, 64
-    precision: int | None = None         # decimal: digits in all, time and timestamps: of seconds; None: any
+    precision: int | None = None         # decimal: total digits; time, timestamps: fractional digits; None: any
     scale: int | None = None             # decimal: digits after the point
     length: int | None = None            # text: characters at most
     is_padded: bool = False              # text: character(n), blanks at the end do not count
@@ -203,7 +203,6 @@ class Type:
         word, *rest = _NAMES[self.kind].split(" ", 1)        # timestamp(3) with time zone
         return " ".join([f"{word}({self.precision})", *rest])
 
-
     def _shown_form(self) -> str:
         if self.form == "timetz":
             return f"time{'' if self.precision is None else f'({self.precision})'} with time zone"
@@ -234,7 +233,7 @@ TIMESTAMPTZ = Type(Kind.TIMESTAMPTZ)
 INTERVAL = Type(Kind.INTERVAL)
 UUID_TYPE = Type(Kind.UUID)
 JSON = Type(Kind.JSON)
-BIT = Type(Kind.TEXT, form="bit")                        # of any length; a column's has one
+BIT = Type(Kind.TEXT, form="bit")                        # of any length; a column declares one
 VARBIT = Type(Kind.TEXT, form="varbit")
 TIMETZ = Type(Kind.TEXT, form="timetz")
 INET = Type(Kind.TEXT, form="inet")
@@ -279,5 +278,5 @@ def array(element: Type) -> Type:
 
 
 def row(parts: tuple[Type, ...]) -> Type:
-    """Of values that are tuples."""
+    """The type of a row as one value, which is a tuple."""
     return Type(Kind.ROW, parts=parts)

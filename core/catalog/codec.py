@@ -212,7 +212,7 @@ def _reader(tag: object) -> Callable[[list[Any], int], object]:
     if tag == "t" or tag == "l":
         return partial(_unpack_items, tuple if tag == "t" else list)
     if type(tag) is not str:
-        raise ValueError("a tag that is no text")
+        raise ValueError("a tag that is not a text")
     if tag in _classes():
         return partial(_unpack_fields, _shape(tag))
     if tag in _enums():

@@ -113,7 +113,7 @@ def save(keys: TransactionKeySpace, before: Catalog, catalog: Catalog) -> None:
 
 
 def _mark_upkeep(keys: TransactionKeySpace, number: int, old: CatalogObject | None, item: CatalogObject | None) -> None:
-    """Keeps a row for each table that needs upkeep. It tells whoever opens the database whether there is work, without
+    """Keeps a row for each table that needs upkeep. Opening the database thus learns whether there is work, without
     loading the rest of the catalog."""
     needed, needs = (isinstance(one, Table) and one.needs_upkeep for one in (old, item))
     if needs and not needed:

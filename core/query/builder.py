@@ -1,11 +1,11 @@
-"""What frontends make plans with: typed expressions, conversions where they are needed, columns with numbers.
+"""The builder with which frontends make plans: typed expressions, the conversions they need, numbered columns.
 
     builder = Builder(parameter_types=[BIGINT])
     price = builder.column(DOUBLE, "price")
     builder.call(">", [price, builder.literal(5)])         Call(">", (price, Cast(5 -> double precision))): boolean
 
-A frontend knows its syntax and its names; how functions are found, which types meet and where a value is converted
-is decided here, once, the same for all of them.
+A frontend handles its syntax and its names. Function lookup, common types and conversions are decided here, in the same
+way for all frontends.
 """
 from __future__ import annotations
 
@@ -30,29 +30,29 @@ from phantomdb.core.values import (
 COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
 _ORDERING = {"<", "<=", ">", ">=", "greatest", "least"}
 MOST_DIMENSIONS = 6                      # of an array, as in PostgreSQL
-_NUMBERS = (BIGINT, DOUBLE, NUMERIC)     # that fields are read as
+_NUMBERS = (BIGINT, DOUBLE, NUMERIC)     # the types that numeric fields are read as
 _FIELD_KINDS = frozenset({Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIME,
                           Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.UUID, Kind.JSON})
 
 
-# Forms of text that are not ordered as texts: (type of what they are ordered by, its function, the way back).
+# Forms of text with their own order: (type of the rank, function to the rank, function back from it).
 _OF_ADDRESS = TEXT, "address rank", "ranked address"
 _RANKS = {TIMETZ.form: (BIGINT, "clock rank", "ranked clock"), "inet": _OF_ADDRESS, "cidr": _OF_ADDRESS}
 
 
 def is_untyped(expression: plan.Expression) -> bool:
-    """A bare NULL, a quoted literal or a text parameter: takes the type its place asks for."""
+    """Whether it is a bare NULL, a quoted literal or a text parameter, which take their type from the context."""
     return expression.type.kind is Kind.NULL or (
         isinstance(expression, (plan.Literal, plan.Parameter)) and expression.is_untyped)
 
 
 def _has_rank(type_: Type) -> bool:
-    """Whether values are not ordered as the texts are that they are stored as."""
+    """Whether the values, which are stored as texts, have an order of their own."""
     return type_.enumeration is not None or type_.form in _RANKS
 
 
 def _as_deep(target: Type, text: str) -> Type:
-    """'{{1,2},{3,4}}'::int[] has two dimensions: integer[] means any number of them, where there is a text to count."""
+    """`target` with as many dimensions as the literal `text` has: '{{1,2},{3,4}}'::int[] has two."""
     depth, element = 0, target
     while element.element is not None:
         depth, element = depth + 1, element.element
@@ -63,18 +63,18 @@ def _as_deep(target: Type, text: str) -> Type:
 
 
 def _is_list(expression: plan.Expression, target: Type) -> bool:
-    """A parameter that is a Python list, where a document is wanted: it is both an array and one of those."""
+    """Whether it is a list parameter where JSON is expected: a Python list can be an array or JSON."""
     return isinstance(expression, plan.Parameter) and expression.type.kind is Kind.ARRAY and target.kind is Kind.JSON
 
 
 class Builder:
-    """One for each statement: it numbers the columns."""
+    """Builds the plan of one statement, and numbers its columns."""
 
     def __init__(self, parameter_types: Sequence[Type] = ()) -> None:
         self.parameter_types = list(parameter_types)
-        self.same_parameters: Mapping[int, int] = {}         # parameters that are to be taken for another one
+        self.same_parameters: Mapping[int, int] = {}         # parameters that stand for another one
         self.mismatches: Mapping[tuple[str, ...], int] = {}  # how often a field had a value of another type, by path
-        self.is_kept = False                                 # the plan is for later statements, too
+        self.is_kept = False                                 # the plan is cached for later statements
         self._last_column = 0
 
     # ---------------------------------------------------------------- leaves
@@ -85,7 +85,7 @@ class Builder:
         return plan.Column(type_, self._last_column, name)
 
     def literal(self, value: Value, type_: Type | None = None) -> plan.Literal:
-        """A constant; without a type it has the one of its Python class, and a str is untyped."""
+        """A constant. Without `type_` its Python class decides the type, and a str is untyped."""
         if type_ is not None:
             return plan.Literal(type_, value)
         match value:
@@ -135,7 +135,7 @@ class Builder:
         return plan.Cast(target, expression, is_explicit)
 
     def _typed(self, literal: plan.Literal, target: Type, is_explicit: bool, position: int | None) -> plan.Expression:
-        """A quoted literal where `target` is asked for: read now, so that a wrong one is an error of the text."""
+        """A quoted literal as `target`. It is parsed now, so that an error has a position in the statement."""
         if literal.value is None:
             return plan.Literal(target, None)
         from phantomdb.core.query.errors import QueryError
@@ -153,7 +153,7 @@ class Builder:
             raise
 
     def settle(self, expression: plan.Expression) -> plan.Expression:
-        """An expression whose type nobody asked for: a quoted literal is text."""
+        """Types an expression whose context asks for no type: a quoted literal becomes text."""
         return self.cast(expression, TEXT) if is_untyped(expression) else expression
 
     def assign(self, expression: plan.Expression, target: Type, name: str, position: int | None = None
@@ -176,14 +176,14 @@ class Builder:
 
     def unify(self, expressions: Sequence[plan.Expression], what: str, position: int | None = None
               ) -> list[plan.Expression]:
-        """All of them as their one common type."""
+        """The expressions, converted to their common type."""
         typed = [expression.type for expression in expressions if not is_untyped(expression)]
         meet = coercion.compared_type if what.upper() == "IN" else coercion.common_type
         target = meet(typed) if typed else TEXT
         if target is None:
             self._do_not_match(what, typed, position)
         if any(is_untyped(expression) and expression.type.kind is not Kind.NULL for expression in expressions):
-            target = coercion.without_parameters(target)     # 'abcd' is no varchar(3), but may stand beside one
+            target = coercion.without_parameters(target)     # 'abcd' is not a varchar(3), but may be beside one
         return [self.cast(expression, target, is_explicit=False, position=position)
                 if is_untyped(expression) or expression.type != target else expression for expression in expressions]
 
@@ -207,7 +207,7 @@ class Builder:
 
     @staticmethod
     def rank(expression: plan.Expression) -> plan.Expression:
-        """What a value is ordered by: of an enumeration, the place of the label; of a time with a zone, the moment."""
+        """The sort key of a value: the position of an enumeration's label, or the moment of a time with a zone."""
         if not _has_rank(expression.type):
             return expression
         if expression.type.form:
@@ -217,14 +217,14 @@ class Builder:
 
     @staticmethod
     def labelled(rank: plan.Expression, type_: Type) -> plan.Call:
-        """The label, or time, that has a rank."""
+        """The inverse of rank(): the value of `type_` that has this rank."""
         if type_.form:
             return plan.Call(type_, _RANKS[type_.form][2], (rank,))
         labels = plan.Call(array(type_), "enum_range", (plan.Literal(type_, None),))
         return plan.Call(type_, "subscript", (labels, rank))
 
     def ordered(self, keys: Sequence[plan.SortKey]) -> tuple[plan.SortKey, ...]:
-        """What ORDER BY says of values, as the executors sort them."""
+        """The keys of ORDER BY as the executors sort them: by rank, where a type has one."""
         return tuple([plan.SortKey(self.rank(key.expression), key.is_descending, key.nulls_first) for key in keys])
 
     def _resolved(self, name: str, arguments: Sequence[plan.Expression], position: int | None
@@ -241,35 +241,35 @@ class Builder:
                 for argument, type_ in zip(arguments, resolved.arguments, strict=True)], resolved
 
     def _with_typed_fields(self, name: str, arguments: Sequence[plan.Expression]) -> list[plan.Expression]:
-        """Fields of which nothing is known, because no document seen has them, as the types that `name` asks for."""
+        """Gives fields of unknown type (no sampled document has them) the types that the function `name` expects."""
         free = [is_untyped(argument) or (isinstance(argument, plan.Field) and argument.type.kind is Kind.ANY)
                 for argument in arguments]
-        wanted = resolve(name, [argument.type for argument in arguments], untyped=free).arguments
+        types = resolve(name, [argument.type for argument in arguments], untyped=free).arguments
         return [plan.Field(self.field_type(argument.path, type_), argument.document, argument.path)
                 if isinstance(argument, plan.Field) and argument.type.kind is Kind.ANY else argument
-                for argument, type_ in zip(arguments, wanted, strict=True)]
+                for argument, type_ in zip(arguments, types, strict=True)]
 
-    def field_type(self, path: tuple[str, ...], known: Type) -> Type:
-        """What to read a field as whose values are `known`, or seemed so: after a mismatch numbers of another kind,
-        then any value."""
-        number = {Kind.INT: BIGINT, Kind.FLOAT: DOUBLE, Kind.DECIMAL: NUMERIC}.get(known.kind, known)
+    def field_type(self, path: tuple[str, ...], expected: Type) -> Type:
+        """The type in which to read a field whose values seemed to have the type `expected`. Each mismatch widens it:
+        first to another kind of number, then to `any`."""
+        number = {Kind.INT: BIGINT, Kind.FLOAT: DOUBLE, Kind.DECIMAL: NUMERIC}.get(expected.kind, expected)
         count = self.mismatches.get(path, 0)
-        if count == 0 and known.kind in _FIELD_KINDS:
+        if count == 0 and expected.kind in _FIELD_KINDS:
             return number
         wider = [*_NUMBERS[_NUMBERS.index(number) + 1:], ANY] if number in _NUMBERS else [ANY]
         return wider[min(count, len(wider)) - 1]
 
     def kind_of(self, name: str, count: int) -> FunctionKind | None:
-        """Which kind of function `name` is; None when there is none of that name."""
+        """The kind of the function `name`; None if there is no such function."""
         from phantomdb.core.query.functions.registry import overloads
-        known = overloads(name)
-        fitting = [overload for overload in known if overload.accepts_count(count)] or known
+        candidates = overloads(name)
+        fitting = [overload for overload in candidates if overload.accepts_count(count)] or candidates
         return fitting[0].kind if fitting else None
 
     def aggregate(self, name: str, arguments: Sequence[plan.Expression], *, is_distinct: bool = False,
                   order_by: Sequence[plan.SortKey] = (), condition: plan.Expression | None = None,
                   position: int | None = None) -> plan.AggregateCall:
-        """An aggregate function, or a window function on its way into `window`."""
+        """A call of an aggregate function, or of a window function that will be part of a WindowCall."""
         arguments, resolved = self._resolved(name, arguments, position)
         return plan.AggregateCall(resolved.result, name, tuple(arguments), is_distinct, tuple(order_by), condition)
 
@@ -279,7 +279,7 @@ class Builder:
 
     def case(self, branches: Sequence[tuple[plan.Expression, plan.Expression]], default: plan.Expression | None,
              position: int | None = None) -> plan.Case:
-        # the default comes first, in PostgreSQL too: of types that each may become the other, its own is the result
+        # The default comes first, as in PostgreSQL: among types that convert to each other, its type wins.
         last, *values = self.unify([default if default is not None else self.literal(None),
                                     *[value for _, value in branches]], "CASE", position)
         return plan.Case(type_of_all([*values, last]), tuple((condition, value) for (condition, _), value
@@ -295,11 +295,11 @@ class Builder:
 
     @staticmethod
     def both(*conditions: plan.Expression | None) -> plan.Expression | None:
-        """AND of those that are there."""
-        there = [condition for condition in conditions if condition is not None]
-        if len(there) < 2:
-            return there[0] if there else None
-        return plan.Call(BOOL, "and", tuple(there))
+        """The AND of the conditions that are not None."""
+        present = [condition for condition in conditions if condition is not None]
+        if len(present) < 2:
+            return present[0] if present else None
+        return plan.Call(BOOL, "and", tuple(present))
 
     @staticmethod
     def negate(condition: plan.Expression) -> plan.Call:
@@ -307,7 +307,7 @@ class Builder:
 
 
 def _numeric_as_text(expression: plan.Expression, target: Type, is_explicit: bool) -> plan.Expression:
-    """With the digits that each value has by itself, where they are known: coalesce(price, 0) is 1.50, or 0."""
+    """A numeric as text, with each value's own scale where that is known: coalesce(price, 0) is 1.50, or 0."""
     def own(part: plan.Expression) -> plan.Expression:
         is_widened = isinstance(part, plan.Cast) and not part.is_explicit and (
             part.argument.type.kind in (Kind.INT, Kind.DECIMAL))
@@ -329,20 +329,22 @@ def _numeric_as_text(expression: plan.Expression, target: Type, is_explicit: boo
 
 
 def type_of_all(unified: Sequence[plan.Expression]) -> Type:
-    """Of what unify() gave: varchar(3) beside varchar(8) stays as it is, and together they are any varchar."""
+    """The common type of the results of unify(): varchar(3) and varchar(8) keep their lengths there, and give a varchar
+    without length here."""
     first = unified[0].type
     return first if all(each.type == first for each in unified) else coercion.without_parameters(first)
 
 
 def integer_type(value: int) -> Type:
-    """The type a whole number in a text has: integer, or bigint, or numeric, as it fits."""
+    """The type of an integer literal: the first of integer, bigint and numeric that holds it."""
     if -1 << 31 <= value < 1 << 31:
         return INT
     return BIGINT if -1 << 63 <= value < 1 << 63 else NUMERIC
 
 
 def decimal_type(value: Decimal) -> Type:
-    """The type of a decimal in a text: with just its digits, so that what is computed of it has a known number."""
+    """The type of a decimal literal. It has exactly the literal's digits, so that computed results have a known
+    scale."""
     _, digits, exponent = value.as_tuple()
     if not isinstance(exponent, int):
         return NUMERIC
@@ -388,7 +390,7 @@ def type_of_value(value: object) -> Type:
             classes = set(map(type, value))
             if classes == {int}:
                 types = [type_of_value(min(value)), type_of_value(max(value))]
-            else:                                            # of texts, one has the type of all
+            else:                                            # one text tells the type of all
                 types = [type_of_value(item) for item in (value[:1] if classes == {str} else value)]
             if all(type_ == NULL for type_ in types):
                 return array(NULL)                           # fits where an array or jsonb fits
@@ -400,7 +402,7 @@ def type_of_value(value: object) -> Type:
 
 
 def _json_type(value: object) -> Type:
-    """JSON, for a value that can be one. FeatureNotSupported, LimitExceeded."""
+    """The type JSON, after checking that `value` can be encoded. FeatureNotSupported, LimitExceeded."""
     from phantomdb.core import values as v
     from phantomdb.core._ext.values import document
     if value is not v.JSON_NULL:

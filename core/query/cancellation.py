@@ -1,11 +1,11 @@
-"""Stopping a statement: because another thread asks for it, or because its time is over.
+"""Stopping a statement, at the request of another thread or at its timeout.
 
     session ---makes---> Cancellation <---checks--- row executor, scans: every so many rows
        |                      |
        interrupt()            callbacks ----------> DuckDB
 
-The session makes one for each statement and hands it on in the statement's context. One may stand in another: that of a
-request, say, whose time and end are those of all its statements.
+The session creates one for each statement and passes it in the statement's context. Cancellations nest: the deadline
+and the cancellation of a request, for example, apply to all its statements.
 """
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from phantomdb.core.query.errors import StatementCancelled, StatementTimeout
 
 
 class Cancellation:
-    """Of one statement. `timeout_s`: what it may take from now on; None is no limit. `within`: what ends it, too, until
-    it is left()."""
+    """The cancellation of one statement. `timeout_s` counts from now; None: no limit. `within`: an outer cancellation,
+    which applies until left() is called."""
 
     __slots__ = ("_callbacks", "_lock", "_within", "deadline", "is_cancelled")
 
@@ -35,7 +35,7 @@ class Cancellation:
             within.add(self.cancel)
 
     def left(self) -> None:
-        """The statement has ended."""
+        """Detaches it from the outer cancellation, when the statement has ended."""
         if self._within is not None:
             self._within.remove(self.cancel)
 
@@ -48,7 +48,7 @@ class Cancellation:
             callback()
 
     def reason(self) -> BaseException | None:
-        """Why the statement is to stop; None: it may go on."""
+        """The error with which the statement must stop; None: it may continue."""
         if self.is_cancelled:
             return unless_exiting(StatementCancelled())
         if self.deadline is not None and time.monotonic() >= self.deadline:
@@ -61,7 +61,7 @@ class Cancellation:
             raise reason
 
     def add(self, callback: Callable[[], None]) -> None:
-        """`callback` is called once it is cancelled, by the thread that cancels; not when its time is over."""
+        """Registers `callback`, which the cancelling thread calls. A timeout does not call it."""
         with self._lock:
             self._callbacks.append(callback)
             is_cancelled = self.is_cancelled

@@ -1,7 +1,7 @@
-"""What functions may know of the statement and the session they run in: now(), current_user, the time zone, sequences.
+"""What functions can read of their statement and session: now(), current_user, the time zone, sequences.
 
-The executor sets it for the time a statement runs (`use`); functions ask `current()`. Immutable functions never do.
-A thread of another library does not inherit it: vector/functions.py hands it on.
+The executor sets the context while a statement runs (`use`). Functions read it with `current()`; immutable ones never
+do. Threads of other libraries do not inherit it, so vector/functions.py passes it on.
 """
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Sequences(Protocol):
 
 
 class NoSequences:
-    """Outside of a database there are none."""
+    """The sequences outside a database: there are none."""
 
     def next_value(self, name: str) -> int:
         raise UndefinedObject(f'relation "{name}" does not exist')
@@ -51,7 +51,7 @@ class NoSequences:
 
 
 class Locks(Protocol):
-    """Advisory locks; `numbers` are one or two."""
+    """Advisory locks. One or two `numbers` identify a lock."""
 
     def take(self, numbers: tuple[int, ...], *, is_shared: bool, is_local: bool, waits: bool) -> bool: ...
     def give_back(self, numbers: tuple[int, ...], *, is_shared: bool) -> bool: ...
@@ -62,14 +62,14 @@ class Routines(Protocol):
     """Runs functions whose blocks run statements."""
 
     def call(self, function: int, arguments: Sequence[Any], may_write: bool) -> Any:
-        """What it returns; of one that gives rows, a list of them."""
+        """The function's result; a list of rows if it returns a set."""
 
 
 class Configuration(Protocol):
-    """The settings of a session as its frontend has them; `name` is in lower case."""
+    """The settings of a session, which its frontend keeps. `name` is in lower case."""
 
-    text: str                                                # that was sent last
-    chance: Random | None                                    # after setseed(), for few rows
+    text: str                                                # the last text that the client sent
+    chance: Random | None                                    # the generator that setseed() has seeded
 
     def show(self, name: str) -> str | None:
         """None: there is no such setting."""
@@ -78,7 +78,7 @@ class Configuration(Protocol):
         """(name, value, meaning) of each."""
 
     def change(self, name: str, value: str, is_local: bool) -> str:
-        """What it is from now on. UndefinedObject, InvalidParameterValue, FeatureNotSupported."""
+        """Changes a setting and returns its new value. UndefinedObject, InvalidParameterValue, FeatureNotSupported."""
 
 
 def _utc_now() -> datetime.datetime:
@@ -90,10 +90,10 @@ class StatementContext:
     """One statement's view of its session. Moments are in UTC."""
 
     now: datetime.datetime = field(default_factory=_utc_now)                 # start of the transaction
-    statement_started: datetime.datetime | None = None                       # None: as now
+    statement_started: datetime.datetime | None = None                       # None: the same as `now`
     timezone: str = "UTC"                                                    # a name that values/time_zones.py knows
     user: str = "phantomdb"
-    session_user: str | None = None                                          # None: as user
+    session_user: str | None = None                                          # None: the same as `user`
     database: str = "main"
     search_path: tuple[str, ...] = ("public",)
     process_id: int = 0                                                      # of the session, as clients see it
@@ -102,11 +102,11 @@ class StatementContext:
     locks: Locks | None = None
     routines: Routines | None = None
     catalog: object | None = None                                            # a Catalog, for functions/catalog.py
-    measure: Callable[[Any], tuple[float, float]] | None = None              # (rows of a Table, bytes of one), about
+    measure: Callable[[Any], tuple[float, float]] | None = None              # estimates (rows, row bytes) of a Table
     cancellation: Cancellation | None = None
 
     def check(self) -> None:
-        """What works for long calls it every so many rows. StatementCancelled, StatementTimeout."""
+        """Long-running code calls this every so many rows. StatementCancelled, StatementTimeout."""
         if self.cancellation is not None:
             self.cancellation.check()
 
@@ -119,12 +119,12 @@ _current: ContextVar[StatementContext | None] = ContextVar("statement", default=
 
 
 def current() -> StatementContext:
-    """The statement that runs; outside of one, the defaults with the clock's time."""
+    """The context of the running statement; outside a statement, the defaults with the current time."""
     context = _current.get()
     return StatementContext() if context is None else context
 
 
-class use:                               # noqa: N801 - as contextlib's own; a class costs a third of a generator
+class use:                               # noqa: N801 - named as in contextlib; a class costs a third of a generator
     """Makes `context` the current one inside a `with` block."""
 
     __slots__ = ("_context", "_token")

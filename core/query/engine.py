@@ -30,7 +30,7 @@ T = TypeVar("T")
 
 
 class _Part(Generic[T]):
-    """An attribute that is made when it is first asked for, with the module that it needs; then an ordinary one."""
+    """A lazy attribute: it is created, and its module imported, on first access. After that it is a plain attribute."""
 
     def __init__(self, make: Callable[[Any], T]) -> None:
         self._make = make
@@ -47,7 +47,7 @@ class _Part(Generic[T]):
 
 
 class QueryEngine:
-    """Made on first use; all threads may share it."""
+    """Created on first use; all threads may share it."""
 
     def __init__(self, store: LocalStore) -> None:
         self.store, self.transaction_bytes = store, store.transaction_bytes
@@ -78,7 +78,7 @@ class QueryEngine:
 
     @_Part
     def upkeep(self) -> Upkeep:
-        """Runs from the first definition of this process on, or from the beginning where there is work to do."""
+        """Starts with this process's first definition, or at once if the database has work pending."""
         from phantomdb.core.tables.upkeep import Upkeep
         return Upkeep(self.tables)
 
@@ -88,11 +88,12 @@ class QueryEngine:
         return AdvisoryLocks()
 
     def existing(self, part: str) -> Any:
-        """One of the parts above; None: nobody has asked for it."""
+        """One of the lazy parts above; None if it has not been created."""
         return vars(self).get(part)
 
     def shared(self, kind: Callable[..., T], *arguments: Any) -> T:
-        """An object that all sessions of this database share, a cache say: one of each kind, created on first use."""
+        """An object that all sessions of this database share, such as a cache: one of each kind, created on first
+        use."""
         instance = self._shared.get(kind)
         if instance is None:
             with self.parts_lock:
@@ -110,14 +111,14 @@ class QueryEngine:
 
     @property
     def workspace(self) -> Workspace:
-        """For one sort or group of a frontend: an eighth of what queries may take."""
+        """The budget of one sort or grouping in a frontend: an eighth of the memory for queries."""
         from phantomdb.core.query.workspace import Workspace
         options = self.store.options
         return Workspace(options.query_memory_bytes // 8, options.query_temporary_bytes, options.temporary_folder)
 
     @property
     def has_vector(self) -> bool:
-        """Whether DuckDB is there already, which takes a fifth of a second to load."""
+        """Whether DuckDB is loaded already; loading it takes a fifth of a second."""
         return self._vector is not None
 
     @property
@@ -135,7 +136,7 @@ class QueryEngine:
             return self._vector
 
     def table_ids(self, names: Iterable[str]) -> list[int]:
-        """Of tables of the database "main", each "table" or "schema.table". UndefinedTable."""
+        """The ids of tables of the database "main", each named "table" or "schema.table". UndefinedTable."""
         catalog = self.tables.catalogs.as_of(0)
         ids = []
         for name in names:
@@ -147,7 +148,7 @@ class QueryEngine:
         return ids
 
     def close(self) -> None:
-        """Gives back what is held; a statement that runs is interrupted."""
+        """Releases all resources, and interrupts running statements."""
         if self.existing("live") is not None:
             self.live.close()
         if self.existing("upkeep") is not None:

@@ -1,7 +1,7 @@
 """Errors of statements: each with its own code and the SQLSTATE (PostgreSQL, appendix A) that clients test.
 
-`position`: where in the statement, in characters from 1; None where no place is known. `table`, `column` and
-`constraint` name what the error is about; `detail` is a second sentence with the values at fault.
+`position` counts characters of the statement from 1, and is None if unknown. `table`, `column` and `constraint` name
+what the error is about; `detail` is a second sentence with the offending values.
 """
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ MESSAGE_CHARACTERS_MAX = 1000
 
 
 class QueryError(PhantomError):
-    """Base of all errors that a statement, not the storage, is the reason of."""
+    """Base of all errors that a statement causes, as opposed to the storage."""
 
     code: ClassVar[str] = "query_error"
     sqlstate: ClassVar[str] = "42000"
@@ -27,11 +27,11 @@ class QueryError(PhantomError):
         super().__init__(message)
         self.position, self.table, self.column, self.constraint = position, table, column, constraint
         self.detail = detail
-        self.is_placed = False                               # whether `position` is that of the whole text
+        self.is_placed = False                               # whether `position` refers to the whole text
 
 
 class FeatureNotSupported(QueryError):
-    code, sqlstate, advice = "feature_not_supported", "0A000", "this feature is not there; docs/status.md lists what is"
+    code, sqlstate, advice = "feature_not_supported", "0A000", "this is not supported; docs/status.md lists what is"
 
 
 # ---- the text
@@ -53,13 +53,13 @@ class UndefinedFunction(QueryError):
 
 
 class UndefinedObject(QueryError):
-    """A type, index, constraint, sequence, schema, setting or prepared statement that is not there."""
+    """A type, index, constraint, sequence, schema, setting or prepared statement that does not exist."""
 
     code, sqlstate = "undefined_object", "42704"
 
 
 class UndefinedStatement(UndefinedObject):
-    """A prepared statement that is not there."""
+    """A prepared statement that does not exist."""
 
     code, sqlstate = "undefined_statement", "26000"
 
@@ -140,7 +140,7 @@ class InvalidFunctionDefinition(QueryError):
 
 
 class CheckOptionViolation(QueryError):
-    """A new row that the view through which it was written does not show."""
+    """A row that is written through a view does not satisfy the view's condition."""
 
     code, sqlstate = "with_check_option_violation", "44000"
 
@@ -172,7 +172,7 @@ class AmbiguousAlias(QueryError):
 
 
 class NotInThatState(QueryError):
-    """The object is not what the statement needs it to be."""
+    """The object is not in the state that the statement needs."""
 
     code, sqlstate = "not_in_that_state", "55000"
 
@@ -202,19 +202,19 @@ class WrongObjectType(QueryError):
 
 
 class InvalidDefinition(QueryError):
-    """A table, index or constraint that cannot be as it is written."""
+    """An invalid definition of a table, index or constraint."""
 
     code, sqlstate = "invalid_definition", "42P16"
 
 
 class InvalidObjectDefinition(InvalidDefinition):
-    """An expression that a definition may not have: it gives another value at another time, say."""
+    """An expression that is not allowed in a definition, such as one that is not immutable."""
 
     code, sqlstate = "invalid_object_definition", "42P17"
 
 
 class InvalidForeignKey(QueryError):
-    """The columns it refers to are no key, or not as many as its own."""
+    """The referenced columns are not a key, or their number differs from that of the referencing ones."""
 
     code, sqlstate = "invalid_foreign_key", "42830"
 
@@ -251,7 +251,7 @@ class NumericValueOutOfRange(QueryError):
 
 
 class NumericTooWide(NumericValueOutOfRange):
-    """A numeric that the vector executor has no room for. The row executor has."""
+    """A numeric that is too wide for the vector executor, but not for the row executor."""
 
     code = "numeric_too_wide"
 
@@ -356,13 +356,13 @@ class InvalidRegularExpression(QueryError):
 
 
 class BadFileFormat(QueryError):
-    """A file of COPY cannot be read as what it is said to be."""
+    """A file of COPY is not in the stated format."""
 
     code, sqlstate = "bad_copy_file_format", "22P04"
 
 
 class AmbiguousFile(BadFileFormat):
-    """Nothing in a file decides what is meant; the message says by which option that can be said."""
+    """A file can be read in several ways; the message names the option that decides."""
 
     code = "ambiguous_file"
 
@@ -372,7 +372,7 @@ class InvalidJson(QueryError):
 
 
 class JsonPathFailure(QueryError):
-    """What a path of SQL/JSON finds does not fit the next step; in a lax path few steps mind."""
+    """An item of a SQL/JSON path does not fit the next step. Most steps of a lax path ignore that."""
 
     code, sqlstate = "json_path_failure", "22038"
 

@@ -1,4 +1,4 @@
-"""Running a bound statement, whatever it is.
+"""Runs a bound statement of any kind.
 
     SELECT                        query_executor.py
     ... FOR UPDATE                changes/locking.py
@@ -18,7 +18,7 @@ from phantomdb.core.query.result import Result
 if TYPE_CHECKING:
     from phantomdb.core.tables.rows import RowTransaction
 
-PART_ROWS = 1000                          # that INSERT ... SELECT makes and writes at a time
+PART_ROWS = 1000                          # rows that INSERT ... SELECT writes at a time
 
 
 class Executor(QueryExecutor):
@@ -46,7 +46,7 @@ class Executor(QueryExecutor):
 
     def execute_many(self, statement: plan.Change | plan.Steps, rows: RowTransaction,
                      parameters: Sequence[Sequence[Any]]) -> int:
-        """The change for each row of parameters; how many rows it changed in all."""
+        """Runs the change for each row of parameters; returns the total number of changed rows."""
         try:
             return self._execute_many(statement, rows, parameters)
         finally:
@@ -67,8 +67,8 @@ class Executor(QueryExecutor):
 
     def change(self, statement: plan.Insert | plan.Update | plan.Delete, rows: RowTransaction,
                parameters: Sequence[Any], *, is_many: bool = False) -> Result | None:
-        """By a program (changes/programs.py); None: nothing has happened, and it is to be done row by row.
-        `is_many`: of VALUES, for each of many rows of parameters, all at once."""
+        """Runs a change as a program (changes/programs.py). None: nothing was changed, and the caller must run it row
+        by row. `is_many`: `parameters` has many rows for an INSERT ... VALUES, which are written at once."""
         program = self.prepared.change(statement, rows.catalog)
         if program is None or self.session.only_executor == "vector" or (is_many and program.query is not None):
             return None
@@ -93,7 +93,7 @@ class Executor(QueryExecutor):
         return Result(returning.names, tuple([item.column.type for item in returning.items]), changed, None, tag, count)
 
     def source_of(self, statement: plan.Change) -> plan.Query:
-        """The query that a change reads, where it is always the same."""
+        """The query that a change reads; it is the same object each time."""
         program = self.prepared.change(statement, self.session.catalog)
         if program is not None and program.query is not None and self.session.only_executor != "vector":
             return program.query

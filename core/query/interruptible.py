@@ -1,9 +1,9 @@
-"""Calls that take long and never look whether Ctrl-C was pressed, DuckDB's above all.
+"""Makes long calls that never check for Ctrl-C interruptible, above all those of DuckDB.
 
     main thread    call(function, stop) ---> waits, which a signal ends: KeyboardInterrupt, a TimeoutError of SIGALRM
     helper         runs function()       <--- stop()
 
-Python runs the handlers of signals in the main thread only, so only that one has a helper; it costs 0.03 ms.
+Python runs signal handlers in the main thread only, so only that thread uses a helper. It costs 0.03 ms.
 """
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 
 T = TypeVar("T")
 
-STOP_INTERVAL_S = 0.1                # between two times that the call is asked to end
+STOP_INTERVAL_S = 0.1                # between calls of stop()
 
 
 class _Task:
@@ -23,9 +23,9 @@ class _Task:
 
     def __init__(self, function: Callable[[], Any]) -> None:
         self.function = function
-        self.has_ended = threading.Lock()                        # held until then
+        self.has_ended = threading.Lock()                        # held until the call ends
         self.has_ended.acquire()
-        self.is_over = False                                     # what counts: a signal may come as the lock is taken
+        self.is_over = False                                     # decides, since a signal may follow acquire()
         self.result: Any = None
         self.error: BaseException | None = None
 
@@ -48,13 +48,13 @@ class _Helper:
             self.tasks.get().run()
 
 
-_idle: list[_Helper] = []            # more than one only where the handler of a signal makes such a call itself
+_idle: list[_Helper] = []            # several only if a signal handler makes such a call itself
 os.register_at_fork(after_in_child=_idle.clear)
 
 
 def call(function: Callable[[], T], stop: Callable[[], None]) -> T:
-    """function(). When a signal's handler raises, `stop` is called, from time to time, until function() has ended, and
-    then the error is raised."""
+    """Returns function(). If a signal handler raises meanwhile, `stop` is called repeatedly until function() has ended,
+    and then the handler's error is raised."""
     if threading.current_thread() is not threading.main_thread():
         return function()
     task = _Task(function)
@@ -74,6 +74,6 @@ def call(function: Callable[[], T], stop: Callable[[], None]) -> T:
         try:
             raise failure
         finally:
-            del failure, raised, task                            # else it would hold itself by this frame
+            del failure, raised, task                            # breaks the cycle of error and frame
     result: T = task.result
     return result

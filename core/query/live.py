@@ -1,20 +1,20 @@
-"""Live queries: a result that is kept up to date, and pushed as what has changed in it.
+"""Live queries: a result that is kept up to date, and whose changes are pushed to subscribers.
 
     first take()     the whole result                          rows  [ a  b  c  d ]
     later ones       what to do to it, one after the other     removed 1, added 0, moved 3 -> 1, changed 2
 
-The hub (core/tables/live.py) says when a commit touched a row the query depends on. Then it is run once more, when a
-subscriber is ready for more, and the two results are compared. So any plan can be live, the pushed results are those of
-the query whatever happened in between, and many commits cost a slow subscriber one run. A run that finds the same is
-not pushed. What the clock alone changes, like `WHERE moment > now()`, is seen with the next change of a row.
+The hub (core/tables/live.py) reports when a commit has touched a row that the query depends on. As soon as a subscriber
+is ready, the query runs again and the two results are compared. So any plan can be live, every pushed result is a true
+result of the query, and many commits cost a slow subscriber only one run. An unchanged result is not pushed. A change
+caused by the clock alone, as in `WHERE moment > now()`, shows with the next change of a row.
 
     hub --> LiveResult --+-- LiveQuery     each holds the rows that it was given last, and gets
                          +-- LiveQuery     what has changed from there to the newest result
 
-Equal queries with equal parameters, of sessions that see the same, have one LiveResult: one run for a change, one
-comparison and one message for all who hold the same rows. One who is slow holds older rows than the others, no queue.
+Equal queries with equal parameters share one LiveResult if their sessions see the same data: a change costs one run,
+and one comparison and message for all subscribers with the same rows. A slow subscriber has older rows, not a queue.
 
-Rows are the same row when they come from the same rows of the tables, or are the same group.
+Two result rows have the same identity if they come from the same table rows, or are the same group.
 """
 from __future__ import annotations
 
@@ -38,14 +38,14 @@ if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
 
 Row = tuple[Any, ...]
-Rows = dict[Any, Row]                    # in their order, by what tells them apart
+Rows = dict[Any, Row]                    # in result order, by identity
 _OF_ANY_KIND = frozenset({Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.ROW})
-_mutex = threading.RLock()               # guards who has subscribed to what; as the hub's own, may be taken twice
+_mutex = threading.RLock()               # guards the subscriptions; reentrant, like the hub's lock
 
 
 class RowStep(NamedTuple):
-    """One step from the result before to the one after. `place` of the row, from 0, in the result as the steps before
-    have left it; `was`: where it stood, None if it is new. `row`: as it is now; None: removed."""
+    """One step from the previous result to the next. `place`: the row's position, from 0, in the result as the earlier
+    steps have left it. `was`: its previous position; None if it is new. `row`: its values; None if it is removed."""
 
     kind: Literal["added", "changed", "moved", "removed"]        # a moved row may have changed as well
     place: int
@@ -54,8 +54,8 @@ class RowStep(NamedTuple):
 
 
 class LiveUpdate(NamedTuple):
-    """`rows` of the first one is the whole result; later ones have `steps`. `size`: rows of the result as it is now.
-    All commits up to `timestamp` are in it."""
+    """The first update has the whole result in `rows`; later ones have `steps`. `size` is the number of rows in the
+    current result, which reflects all commits up to `timestamp`."""
 
     timestamp: int
     rows: list[Row] | None
@@ -64,9 +64,9 @@ class LiveUpdate(NamedTuple):
 
 
 class BoundQuery(NamedTuple):
-    """A query with its parameters, bound with a `version` of the catalog. `query`: the same object when it is bound
-    again, as long as a cache has it. `key`: the column that tells its rows apart; None: that is found out. `write`:
-    makes of an update what subscribers are given; None: they get the update."""
+    """A query with its parameters, bound against a `version` of the catalog. `query` is the same object each time it is
+    bound, as long as it is cached. `key`: the column that identifies a row; None: derive the identity from the plan.
+    `write` converts an update into what subscribers receive; None: they receive the update itself."""
 
     query: plan.Query
     parameters: Sequence[Any]
@@ -76,15 +76,15 @@ class BoundQuery(NamedTuple):
 
 
 class LiveQuery(Subscription[Any]):
-    """One subscriber. `bind` gives the query, and is called again when the catalog has changed, or a plan.Field did not
-    have its type: that is counted in `mismatches`. The session is used by nobody else. Without `has_steps`, every
-    update is a whole result."""
+    """One subscriber. `bind` returns the query. It is called again when the catalog has changed, or when a plan.Field
+    had another type, which `mismatches` counts. Nothing else may use the session. Without `has_steps`, every update is
+    a whole result."""
 
     def __init__(self, session: Session, bind: Callable[[], BoundQuery],
                  mismatches: Counter[tuple[str, ...]] | None = None, *, has_steps: bool = True) -> None:
         super().__init__(session.engine.live.settle)
-        self._rows: Rows | None = None                       # what it was given last
-        result = LiveResult(session, bind, mismatches, has_steps)            # errors of the query now, not later
+        self._rows: Rows | None = None                       # the rows that it received last
+        result = LiveResult(session, bind, mismatches, has_steps)            # raises the query's errors at once
         with _mutex:
             self._result = session.engine.shared(LiveResults).setdefault(result.equality, result)
             self._result.subscribers.add(self)
@@ -117,7 +117,7 @@ class LiveQuery(Subscription[Any]):
 
 
 class LiveResult:
-    """The newest result of a query, for all who have subscribed to it."""
+    """The newest result of a query, shared by its subscribers."""
 
     def __init__(self, session: Session, bind: Callable[[], BoundQuery], mismatches: Counter[tuple[str, ...]] | None,
                  has_steps: bool) -> None:
@@ -126,19 +126,19 @@ class LiveResult:
         self.names: tuple[str, ...] = ()
         self.types: tuple[Type, ...] = ()
         self._bind, self._mismatches, self._has_steps = bind, mismatches, has_steps
-        self._running = threading.Lock()                     # guards what is below, but _outdated_ts
-        self._has_keys = False                               # in columns behind the query's own
-        self._unwatched: tuple[Dependency, ...] | None = None                # what the hub is to be told first
+        self._running = threading.Lock()                     # guards what follows, except _outdated_ts
+        self._has_keys = False                               # in columns after the query's own
+        self._unwatched: tuple[Dependency, ...] | None = None                # to register with the hub before a run
         self._rows: Rows | None = None
-        self._updates: dict[int, tuple[Rows | None, Any]] = {}               # to `_rows`, by id of the rows before
+        self._updates: dict[int, tuple[Rows | None, Any]] = {}               # by id of the previous rows
         self._outdated_ts = self._seen_ts = 0
         self._bound: BoundQuery | None = None
         bound = bind()
         self._plan(bound)
-        self._source = bound.query                           # kept, so that its id is nobody else's
+        self._source = bound.query                           # kept, so that its id is not reused
         try:
             parameters: Any = document.encode(list(bound.parameters))
-        except (TypeError, PhantomError):                    # objects that cannot be compared: shared with nobody
+        except (TypeError, PhantomError):                    # parameters that cannot be compared: not shared
             parameters = self
         self.equality: Hashable = id(bound.query), parameters, has_steps, session.visibility
 
@@ -153,13 +153,13 @@ class LiveResult:
         self.session.engine.live.watch(self, ())
 
     def _forget(self) -> None:
-        """Who comes from here on gets another."""
-        known = self.session.engine.shared(LiveResults)
-        if known.get(self.equality) is self:
-            del known[self.equality]
+        """Unregisters this result, so that later subscribers get a new one."""
+        results = self.session.engine.shared(LiveResults)
+        if results.get(self.equality) is self:
+            del results[self.equality]
 
     def _outdated(self, timestamp: int) -> None:
-        """From the hub."""
+        """The hub calls this when a commit may have changed the result."""
         self._outdated_ts = timestamp
         with _mutex:
             subscribers = list(self.subscribers)
@@ -177,8 +177,7 @@ class LiveResult:
     # ---------------------------------------------------------------- results
 
     def since(self, before: Rows | None) -> tuple[Rows, Any]:
-        """(the rows as they are now, what a subscriber is given that has those of `before`): None where they are the
-        same."""
+        """(the current rows, the update for a subscriber that has `before`). The update is None if nothing changed."""
         with self._running:
             if self._rows is None or self._outdated_ts > self._seen_ts or (
                     before is None and self._seen_ts < self.session.engine.store.engine.visible_timestamp):
@@ -199,15 +198,15 @@ class LiveResult:
             self._updates.clear()
 
     def _update(self, before: Rows | None) -> Any:
-        """What leads from `before` to the newest rows; made once for all who have `before`."""
+        """The update from `before` to the newest rows; computed once for all subscribers that have `before`."""
         cached = self._updates.get(id(before))
         if cached is None:
-            cached = before, self._made(before)
+            cached = before, self._new_update(before)
             if len(self.subscribers) > 1:
                 self._updates[id(before)] = cached
         return cached[1]
 
-    def _made(self, before: Rows | None) -> Any:
+    def _new_update(self, before: Rows | None) -> Any:
         assert self._rows is not None and self._bound is not None
         if before is None:
             update = LiveUpdate(self._seen_ts, list(self._rows.values()), (), len(self._rows))
@@ -270,7 +269,7 @@ class LiveResult:
         return identified_rows
 
     def _is_same(self, before: Row, after: Row) -> bool:
-        """In JSON, 1 and true differ, which Python has as equal."""
+        """Compares two rows. JSON distinguishes 1 from true, which are equal in Python."""
         return before == after and (not any(type_.kind in _OF_ANY_KIND for type_ in self.types)
                                     or repr(before) == repr(after))
 
@@ -279,14 +278,14 @@ class LiveResult:
 
 
 class LiveResults(dict[Hashable, LiveResult]):
-    """Those of a database that somebody has subscribed to, by their `equality`."""
+    """The live results of a database that have subscribers, by their `equality`."""
 
 
 # -------------------------------------------------------------------- identity
 
 def identified(query: plan.Query) -> tuple[plan.Query, bool]:
-    """The query with columns behind its own that tell its rows apart, and stay what they are when a row changes; or as
-    it was, and False: it has none."""
+    """(the query with extra columns that identify its rows and survive updates, True); or (the unchanged query, False)
+    if it has no such columns."""
     tree, keys = _with_keys(query.plan)
     if keys is None:
         return query, False
@@ -327,7 +326,7 @@ def _hashable(columns: tuple[plan.Column, ...]) -> tuple[plan.Column, ...] | Non
 # -------------------------------------------------------------------- differences
 
 def difference(before: Rows, after: Rows, is_same: Callable[[Row, Row], bool]) -> tuple[RowStep, ...]:
-    """The steps that make `after` of `before`, dictionaries in the order of their rows. As few rows move as can be."""
+    """The steps that turn `before` into `after`, two dictionaries in row order. It moves as few rows as possible."""
     steps: list[RowStep] = []
     order = list(before)
     if len(after.keys() & before.keys()) < len(before):
@@ -336,7 +335,7 @@ def difference(before: Rows, after: Rows, is_same: Callable[[Row, Row], bool]) -
                 steps.append(RowStep("removed", index, index, None))
                 del order[index]
     staying = _staying(order, after)
-    position = 0                                             # behind the last row that is where it belongs
+    position = 0                                             # after the last row that is in its final position
     for key, row in after.items():
         if key not in before:
             steps.append(RowStep("added", position, None, row))
@@ -356,7 +355,7 @@ def difference(before: Rows, after: Rows, is_same: Callable[[Row, Row], bool]) -
 
 
 def _staying(order: list[Any], after: dict[Any, Row]) -> set[Any]:
-    """The most keys of `order` that stand in `after` in the same order: the longest increasing subsequence."""
+    """The largest set of keys that have the same order in `order` and `after`: the longest increasing subsequence."""
     ranks = {key: rank for rank, key in enumerate(after)}
     ends: list[int] = []                                     # smallest last rank of a sequence of each length
     keys: list[Any] = []                                     # ... and its key

@@ -8,10 +8,10 @@
           Filter(c2 > 5)
             Scan(table 17: c1 = column 2, c2 = column 3)
 
-Everything is resolved: tables and stored columns are ids of the catalog, every output of every node has a number
-of its own (`Column.id`, unique in the whole statement), every expression has its type, every conversion is a Cast. So
-a reference needs no qualifier, a correlated subquery just names an outer column, and nothing below this page knows
-names, scopes or the syntax a query came in.
+Everything is resolved: tables and stored columns are catalog ids, every output of every node has its own number
+(`Column.id`, unique in the statement), every expression has a type, and every conversion is a Cast. So a reference
+needs no qualifier, a correlated subquery just names an outer column, and the lower layers know nothing of names, scopes
+or the query's syntax.
 
 Nodes are values: immutable, compared by content. `core/query/builder.py` makes them.
 """
@@ -25,16 +25,16 @@ from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core._ext.values.field_path import EQUAL
 from phantomdb.core.values import BOOL, Type, Value
 
-# Scan outputs that are no stored columns: the encoded primary key of the row; its record, the other columns as they are
-# stored, which only the row executor gives.
+# Scan outputs that are not stored columns: the row's encoded primary key, and its record (the other columns in their
+# stored form), which only the row executor provides.
 ROW_KEY = -1
 ROW_RECORD = -2
-# What RETURNING of an INSERT may ask for: 0, or another number where ON CONFLICT has changed a row that was there.
+# For RETURNING of an INSERT: 0 for a new row, another number if ON CONFLICT has updated an existing one.
 ROW_CHANGE = -3
 
 
 class Part:
-    """An expression or a node. `facts`: what planning/facts.py has found out about it; no part of the value."""
+    """An expression or a node. `facts` caches what planning/facts.py has derived; it is not part of the value."""
 
     __slots__ = ("facts",)
     facts: Any
@@ -52,17 +52,17 @@ class Expression(Part):
 @dataclass(frozen=True, slots=True)
 class Literal(Expression):
     value: Value
-    is_untyped: bool = False             # a quoted string without a type: takes the one its place asks for
+    is_untyped: bool = False             # a quoted string without a type, which its context decides
 
     def __hash__(self) -> int:
-        # lists and dicts are values as well; equal ones are shown the same way
+        # Lists and dicts cannot be hashed, but equal ones have the same repr().
         return hash((self.type, repr(self.value)))
 
 
 @dataclass(frozen=True, slots=True)
 class Parameter(Expression):
     index: int                           # from 0
-    is_untyped: bool = False             # given as str or None: as above
+    is_untyped: bool = False             # passed as str or None: its context decides the type
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +77,7 @@ _numbers = count(1 << 32)
 
 
 def extra_column(type_: Type, name: str = "") -> Column:
-    """One that no frontend has asked for: behind those that a builder numbers from 1 on."""
+    """A column that the core adds to a plan. Its number is above all those that a builder assigns."""
     return Column(type_, next(_numbers), name)
 
 
@@ -92,7 +92,7 @@ class Call(Expression):
 
 @dataclass(frozen=True, slots=True)
 class Cast(Expression):
-    """A conversion to `type`. Explicit ones may lose (text is cut at its length); others raise instead."""
+    """A conversion to `type`. An explicit one may lose data (text is cut to its length); an implicit one raises."""
 
     argument: Expression
     is_explicit: bool = False
@@ -100,9 +100,9 @@ class Cast(Expression):
 
 @dataclass(frozen=True, slots=True)
 class Field(Expression):
-    """What stands at a path of names in a document; NULL for null, or where nothing is. Of type `any` or jsonb it is
-    any value. Of another type the values there are supposed to have it: one that has not raises FieldMismatch when it
-    is read, and the statement is to be planned again with `any`. `reading`: which values have it
+    """The value at a path of names in a document; NULL if it is null or missing. With the type `any` or jsonb it may be
+    any value. With another type, a value that does not have it raises FieldMismatch when it is read, and the statement
+    must be planned again with `any`. `reading` says which values count as having the type
     (core/_ext/values/field_path)."""
 
     document: Expression                 # jsonb or any
@@ -194,7 +194,7 @@ class Subquery(Expression):
 
 @dataclass(frozen=True, slots=True)
 class Node(Part):
-    """Yields rows; its outputs are the columns it lists and, where not said otherwise, those of its input."""
+    """Yields rows. Its outputs are the columns it lists and, unless stated otherwise, those of its input."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -217,7 +217,7 @@ class ScanColumn:
 
     @property
     def stored(self) -> int:
-        """The source in a plan as frontends make it: fields are read by scans of an optimized one."""
+        """The source as the id of a stored column, as in a frontend's plan. Only optimized plans scan fields."""
         assert isinstance(self.source, int)
         return self.source
 
@@ -233,8 +233,8 @@ class Scan(Node):
 
 @dataclass(frozen=True, slots=True)
 class RowsByKey(Node):
-    """The rows of a table at the ROW_KEYs of an array, in its order; those that are not there are left out. For the row
-    executor."""
+    """The rows of a table at the ROW_KEYs of an array, in its order; missing rows are skipped. Only the row executor
+    runs it."""
 
     table: int
     columns: tuple[ScanColumn, ...]
@@ -383,7 +383,7 @@ class CommonTable:
     recursive: Node | None = None
     recursive_outputs: tuple[Column, ...] = ()
     is_union_all: bool = True
-    is_materialized: bool | None = None                      # None: as the executor likes
+    is_materialized: bool | None = None                      # None: the executor decides
 
 
 @dataclass(frozen=True, slots=True)
@@ -408,7 +408,7 @@ class LockWait(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class RowLock:
-    """Of the rows of one table; `key` is an output of the plan, the ROW_KEY of a scan. Shared: FOR SHARE."""
+    """A lock on rows of one table. `key` is an output of the plan, the ROW_KEY of a scan. Shared: FOR SHARE."""
 
     table: int
     key: Column
@@ -417,7 +417,7 @@ class RowLock:
 
 @dataclass(frozen=True, slots=True)
 class RowLocks:
-    """SELECT ... FOR UPDATE, as core/query/changes/locking.py has it."""
+    """SELECT ... FOR UPDATE; see core/query/changes/locking.py."""
 
     rows: tuple[RowLock, ...]
     wait: LockWait = LockWait.WAIT
@@ -437,7 +437,7 @@ class Query:
 
 @dataclass(frozen=True, slots=True)
 class Default(Expression):
-    """DEFAULT in a list of values: what the column gets when nothing is given. Only as a whole value."""
+    """DEFAULT in a list of values: the column's default. It cannot be part of a larger expression."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -450,7 +450,7 @@ class Assignment:
 
 @dataclass(frozen=True, slots=True)
 class Returning:
-    """What a change gives back for each row it made: expressions over the columns of `stored` (the new row; of a delete
+    """What a change returns for each affected row: expressions over the columns of `stored` (the new row; for a delete
     the old one) and the outputs of the source."""
 
     names: tuple[str, ...]
@@ -460,9 +460,9 @@ class Returning:
 
 @dataclass(frozen=True, slots=True)
 class OnConflict:
-    """What an insert does where a unique index has the key already. `index`: id of the index that is meant (the table's
-    for its primary key), None any. No assignments: nothing. Their expressions and the condition may name `existing`,
-    the row that is there, and `proposed`, the one that was to be inserted."""
+    """What an insert does when a unique index already has the key. `index`: the id of that index (the table's id for
+    its primary key); None: any. Without assignments it does nothing. The assignments and the condition may refer to
+    `existing`, the stored row, and `proposed`, the row that was to be inserted."""
 
     index: int | None
     assignments: tuple[Assignment, ...] = ()
@@ -543,9 +543,9 @@ Change = Insert | Update | Delete | Merge
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """A change, or a query with locks, that runs before the statement it stands in. Its rows are that one's parameter
-    `parameter`: the value of the one row there may be, or with `is_array` those of all; or else, with None, what a
-    CommonScan of `table` reads."""
+    """A change, or a query with locks, that runs before the statement containing it. Its result becomes that
+    statement's parameter number `parameter`: the value of its single row, or with `is_array` those of all rows. If
+    `parameter` is None, a CommonScan of `table` reads the rows."""
 
     statement: Query | Change
     columns: tuple[Column, ...]

@@ -1,4 +1,4 @@
-"""Running queries: which executor one gets.
+"""Runs queries, and chooses the executor for each.
 
     the row executor       when it can, and few rows are expected
     the vector executor    all others, and those of which the row executor has read far more than was expected
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.vector.sources import TransactionSource
     from phantomdb.core.tables.rows import RowTransaction
 
-EXACT_COST = 5e6                         # of what the row executor does for numerics too wide for the other one
+EXACT_COST = 5e6                         # the most that the row executor spends on numerics too wide for DuckDB
 
 T = TypeVar("T")
 Row = tuple[Any, ...]
@@ -29,7 +29,7 @@ Row = tuple[Any, ...]
 
 @dataclass(frozen=True, slots=True)
 class Profile:
-    """What running a query took: the row executor's operators have counted, or what DuckDB tells."""
+    """The profile of one run of a query: the counts of the row executor's operators, or DuckDB's report."""
 
     query: plan.Query
     row_count: int
@@ -53,10 +53,10 @@ class QueryExecutor:
 
     def __init__(self, session: SessionState, prepared: PreparedQueries) -> None:
         self.session, self.prepared = session, prepared
-        self.profiles: list[Profile] | None = None           # of the queries run, where somebody asks for them
+        self.profiles: list[Profile] | None = None           # collects profiles, unless it is None
 
     def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
-        """`query` is one that comes again, if the statement does."""
+        """Runs a query. Pass the same `query` object each time: plans are cached by identity."""
         prepared = self.prepared.of(query, rows.catalog)
         result = self._by_rows(prepared, rows, parameters)
         if result is None:
@@ -69,11 +69,12 @@ class QueryExecutor:
         return result_of(query.names, [column.type for column in query.columns], result, tag)
 
     def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
-        """The rows of a query, all of them before the first change is made."""
+        """All rows of a query, read before the first change is made."""
         return self.query(query, rows, parameters, "").fetchall()
 
     def _by_rows(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row] | None:
-        """By the row executor; None: by the other one. FeatureNotSupported: the session allows no other."""
+        """Runs the query in the row executor; None: use the vector executor. FeatureNotSupported: the session allows
+        only the row executor, which cannot run it."""
         cancellation, only = self.session.cancellation, self.session.only_executor
         check = None if cancellation is None else cancellation.check
         if only is None and self.profiles is None:
@@ -96,8 +97,8 @@ class QueryExecutor:
         return result
 
     def _exactly(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row] | None:
-        """By the row executor, because there are numerics that the other one does not have; None: it cannot, or would
-        take very long."""
+        """Runs the query in the row executor, because its numerics are too wide for the vector executor. None: the row
+        executor cannot run it, or would take very long."""
         row_plan = None if self.session.only_executor else prepared.row_plan(is_forced=True)
         if row_plan is None or row_plan.cost > EXACT_COST:
             return None
@@ -106,7 +107,7 @@ class QueryExecutor:
         return result
 
     def profiled(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> int:
-        """How many rows a query gives; what each of its operators took is added to `profiles`."""
+        """Runs a query, adds its profile to `profiles`, and returns the number of rows."""
         prepared = self.prepared.of(query, rows.catalog)
         result = self._by_rows(prepared, rows, parameters)
         if result is not None:
@@ -120,7 +121,7 @@ class QueryExecutor:
         return measured.vector_rows
 
     def by_keys(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
-        """The rows of a query over RowsByKey, however many they are."""
+        """The rows of a query over RowsByKey, from the row executor however many there are."""
         row_plan = self.prepared.of(query, rows.catalog).row_plan(is_forced=True)
         if row_plan is None:
             raise FeatureNotSupported("this query is not for the row executor")
@@ -129,13 +130,13 @@ class QueryExecutor:
         return result
 
     def vector(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
-        """The same by the vector executor, whatever the size."""
+        """Runs a query in the vector executor, whatever its size."""
         source = self._tables(rows, parameters)
         batches = self.session.engine.vector.run(query, parameters, source, cancel=self.session.cancellation)
         return Result(query.names, tuple([column.type for column in query.columns]), None, batches, tag)
 
     def _tables(self, rows: RowTransaction, parameters: Sequence[Any]) -> TransactionSource:
-        """What the vector executor may scan."""
+        """The tables that the vector executor may scan."""
         from phantomdb.core.query.vector.sources import TransactionSource
         return TransactionSource(self.prepared, rows, self.session.name, parameters)
 

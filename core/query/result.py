@@ -1,4 +1,4 @@
-"""What a statement gives back: rows in the forms Python users want, or the number of rows it changed."""
+"""The result of a statement: its rows in the forms that Python users want, or the number of rows it changed."""
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 Row = tuple[Any, ...]
 
-PART_ROWS = 1000                     # made at a time, where rows are Arrow
+PART_ROWS = 1000                     # rows converted from Arrow at a time
 
 
 class ArrowSource(Protocol):
@@ -28,7 +28,7 @@ class ArrowSource(Protocol):
 
 
 class RowStream(Protocol):
-    """Rows that are given once: a Result, or a VectorResult while its transaction is open."""
+    """Rows that can be read once: a Result, or a VectorResult while its transaction is open."""
 
     @property
     def names(self) -> tuple[str, ...]: ...
@@ -40,7 +40,8 @@ class RowStream(Protocol):
 
 @dataclass(slots=True, eq=False)
 class Result:
-    """Iterate over it for tuples. `row_count`: rows that were changed or given back; -1 where it makes no sense."""
+    """The result of a statement. Iterating yields tuples. `row_count` is the number of rows changed or returned, or -1
+    if that does not apply."""
 
     names: tuple[str, ...] = ()
     types: tuple[Type, ...] = ()
@@ -49,13 +50,13 @@ class Result:
     tag: str = ""
     row_count: int = -1
     _at: int = 0                     # rows fetched
-    _parts: Iterator[list[Row]] | None = None        # of a source whose rows are made as they are wanted
+    _parts: Iterator[list[Row]] | None = None        # batches of a source, converted on demand
     _part: Sequence[Row] = ()
     _part_at: int = 0
 
     @property
     def has_rows(self) -> bool:
-        """Whether the statement was one that gives rows, even if there are none."""
+        """Whether the statement is of a kind that returns rows, even if it returned none."""
         return bool(self.names) or self._source is not None
 
     def _all(self) -> list[Row]:
@@ -73,19 +74,19 @@ class Result:
         return rows[at:]
 
     def parts(self, size: int) -> Iterator[list[Row]]:
-        """All rows for who wants them once and keeps none; not made before they are wanted."""
+        """All rows in batches that are converted on demand, for a caller that reads them once."""
         return iter((self._all(),)) if self._source is None or self._rows is not None else self._source.parts(size)
 
     def streams(self, least: int, size: int) -> tuple[int, Iterator[bytes]] | None:
-        """For ReceivedRows in another process: how many rows, and streams of about `size` bytes with all of them. None:
-        there are fewer than `least`, or they are no Arrow."""
+        """(row count, Arrow streams of about `size` bytes each), for ReceivedRows in another process. None: there are
+        fewer than `least` rows, or they are not in Arrow form."""
         source: Any = self._source
         if self._rows is not None or not hasattr(source, "streams") or source.row_count < least:
             return None
         return source.row_count, source.streams(size)
 
     def _next_part(self) -> bool:
-        """Makes some more rows; whether there are any."""
+        """Converts the next batch of rows; False: there are no more."""
         if self._parts is None:
             assert self._source is not None
             self._parts = self._source.parts(PART_ROWS, self._at)
@@ -128,7 +129,7 @@ class Result:
         return rows[0][0] if rows else None
 
     def dicts(self) -> list[dict[str, Any]]:
-        """All rows as dictionaries by column name; of two columns with one name the last counts."""
+        """All rows as dictionaries by column name. If two columns have the same name, the last one wins."""
         return [dict(zip(self.names, row, strict=True)) for row in self._all()]
 
     def __iter__(self) -> Iterator[Row]:
@@ -138,14 +139,14 @@ class Result:
     def __len__(self) -> int:
         return len(self._all())
 
-    # ---------------------------------------------------------------- Arrow and what stands on it
+    # ---------------------------------------------------------------- Arrow and data frames
 
     def arrow(self) -> pa.Table:
         """All rows as an Arrow table."""
         if self._source is not None:
             return self._source.arrow()
         from phantomdb.core.query.vector.arrow_rows import table_of
-        return table_of(self.names, self.types, self._all(), is_shown=True)
+        return table_of(self.names, self.types, self._all(), is_for_users=True)
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         return self.arrow().__arrow_c_stream__(requested_schema)
@@ -162,7 +163,7 @@ class Result:
         return frame
 
     def _first(self) -> tuple[tuple[str, ...], tuple[Type, ...], list[Row], int]:
-        """What is shown of it. No row counts as fetched."""
+        """(names, types, first rows, row count) for display. The rows do not count as fetched."""
         from phantomdb.core.query.result_html import SHOWN_ROWS
         rows = next(self.parts(SHOWN_ROWS), [])[:SHOWN_ROWS]
         return self.names, self.types, rows, self.row_count
@@ -188,5 +189,5 @@ lead(Result, RESULT)
 
 
 def result_of(names: Sequence[str], types: Sequence[Type], rows: list[Row], tag: str = "") -> Result:
-    """Of rows that are all there."""
+    """A result whose rows are all in memory."""
     return Result(tuple(names), tuple(types), rows, None, tag, len(rows))

@@ -14,7 +14,7 @@ _NUMBERS = (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
 
 
 def table(names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[Any]], row_count: int) -> str:
-    """`rows`: the first SHOWN_ROWS of `row_count`, which is -1 while rows are still computed."""
+    """The HTML table. `rows` are the first SHOWN_ROWS of `row_count`, which is -1 while rows are still computed."""
     heads = "".join(f"<th>{escape(name)}</th>" for name in names)
     lines = "".join(f"<tr>{''.join(map(_cell, row, types))}</tr>" for row in rows)
     more = rest(row_count, len(rows))
@@ -23,7 +23,7 @@ def table(names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[A
 
 
 def rest(row_count: int, shown: int) -> str:
-    """What to say of the rows that are not shown."""
+    """The note about the rows that are not shown."""
     more = row_count - shown
     return f"and {more:,} more" if more > 0 else "and more" if more < 0 and shown == SHOWN_ROWS else ""
 

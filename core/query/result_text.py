@@ -10,12 +10,12 @@ from phantomdb.core.query.values.casts import to_text
 from phantomdb.core.values import Type
 
 SHOWN_CHARACTERS = 60                    # of a value
-_CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]")           # a terminal would do what they say
+_CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]")           # a terminal would interpret these
 
 
 def table(names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[Any]], row_count: int) -> str:
-    """As in result_html.py."""
-    lines = [[_shown(name) for name in names],
+    """The table as text; the arguments are those of result_html.table()."""
+    lines = [[_printable(name) for name in names],
              *([_cell(value, type_) for value, type_ in zip(row, types, strict=True)] for row in rows)]
     widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
     are_right = [is_number(type_) for type_ in types]
@@ -27,10 +27,10 @@ def table(names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[A
 
 
 def _cell(value: object, type_: Type) -> str:
-    return "NULL" if value is None else _shown(to_text(value, type_))
+    return "NULL" if value is None else _printable(to_text(value, type_))
 
 
-def _shown(text: str) -> str:
-    text = _CONTROL.sub(lambda found: "\\n" if found[0] == "\n" else f"\\x{ord(found[0]):02x}",
+def _printable(text: str) -> str:
+    text = _CONTROL.sub(lambda match: "\\n" if match[0] == "\n" else f"\\x{ord(match[0]):02x}",
                         text[:SHOWN_CHARACTERS + 1])
     return text if len(text) <= SHOWN_CHARACTERS else f"{text[:SHOWN_CHARACTERS - 1]}…"

@@ -4,8 +4,8 @@
     explicit      begin() ... commit()                a failed statement is undone, and the transaction refuses all
                                                       further ones until rollback, as in PostgreSQL
 
-A session belongs to one thread at a time. Frontends use it: they give plans, definitions and parameters, and know
-nothing of executors.
+A session belongs to one thread at a time. Frontends pass it plans, definitions and parameters, and know nothing of
+executors.
 """
 from __future__ import annotations
 
@@ -39,12 +39,12 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.rows import RowTransaction
 
 T = TypeVar("T")
-MAX_DEPTH = 30                           # of statements in triggers and functions, one inside the other
+MAX_DEPTH = 30                           # of nested statements in triggers and functions
 RETRY_TIMEOUT_S = 10.0                   # of a statement in a transaction of its own
 
 
 class StalePlan(Exception):
-    """The catalog has changed since the statement was bound: it is to be bound again. Nothing has happened."""
+    """The catalog has changed since the statement was bound. Nothing was done; bind it again."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +69,7 @@ class Session(SessionState):
         self._frontends: dict[str, Any] = {}
 
     def frontend(self, name: str) -> Any:
-        """The language `name` over this session, the same each time. FeatureNotSupported: there is none."""
+        """The frontend `name` in this session, the same object each time. FeatureNotSupported: it is not installed."""
         language = self._frontends.get(name)
         if language is None:
             from phantomdb.core.frontends import frontend
@@ -77,14 +77,14 @@ class Session(SessionState):
         return language
 
     def another(self) -> Session:
-        """A session that may do what this one may, and looks up names as it does."""
+        """A new session with the same role, settings and search path."""
         session = Session(self._database, self.name, self.user, self.role)
         session.settings = dict(self.settings)
         session.search_path = self.search_path
         return session
 
     def inside(self, rows: RowTransaction) -> Session:
-        """A session for statements inside of the one that runs. StatementTooComplex: there are many around it."""
+        """A session for statements nested in the running one. StatementTooComplex: they are nested too deeply."""
         if self.depth >= MAX_DEPTH:
             raise StatementTooComplex(f"stack depth limit exceeded: triggers and functions may be nested {MAX_DEPTH} "
                                       "deep")
@@ -114,7 +114,7 @@ class Session(SessionState):
         self.is_read_only = read_only
 
     def set_isolation(self, isolation: Isolation) -> None:
-        """Of the open transaction, before it has read or written anything. InvalidTransactionState."""
+        """Sets the level of the open transaction, which must not have read or written yet. InvalidTransactionState."""
         transaction, _ = self._require()
         if transaction.isolation == isolation:
             return
@@ -125,20 +125,20 @@ class Session(SessionState):
         self._start(self._database.transaction(isolation=isolation))
 
     def join(self, transaction: KeyTransaction) -> None:
-        """Uses an open transaction of the program: it is committed by whoever made it."""
+        """Joins an open transaction of the program. Its owner commits it, not this session."""
         if self._transaction is not None:
             raise InvalidTransactionState("there is already a transaction in progress")
         self._start(transaction)
         self._owns_transaction = False
 
     def check_deferred(self) -> None:
-        """Before a joined transaction commits. IntegrityViolation."""
+        """Checks deferred constraints before a joined transaction commits. IntegrityViolation."""
         if self.rows is not None:
             self._check_deferred(self.rows)
             self._drop_temporary(self.rows)                  # this session ends with the transaction
 
     def leave(self) -> list[BuildIndex]:
-        """A joined transaction has ended, and this session with it; what to hand to build() if it was committed."""
+        """Ends this session after its joined transaction has ended. Returns the indexes to build() after a commit."""
         later = list(self._later)
         self._end()
         self.release_locks()
@@ -152,7 +152,8 @@ class Session(SessionState):
         self._savepoints.clear()
 
     def commit(self) -> None:
-        """InvalidTransactionState: none is open. A failed one is rolled back instead, as in PostgreSQL."""
+        """Commits; a failed transaction is rolled back instead, as in PostgreSQL. InvalidTransactionState: none is
+        open."""
         transaction, rows = self._require()
         if not self._owns_transaction:
             raise InvalidTransactionState("this transaction is committed by the program that opened it")
@@ -187,9 +188,9 @@ class Session(SessionState):
     def _end(self, is_committed: bool = False) -> None:
         if is_committed and self.rows is not None:
             self._keep_temporary(self.rows.catalog)
-        kept = self._settings_after if is_committed else self._settings_before
-        if kept is not None:
-            self._set_state(kept)
+        settings = self._settings_after if is_committed else self._settings_before
+        if settings is not None:
+            self._set_state(settings)
         self._settings_before = self._settings_after = None
         self._transaction = self.rows = None
         self.is_failed = False
@@ -204,11 +205,11 @@ class Session(SessionState):
         transaction, rows = self._require()
         if self.is_failed:
             raise TransactionAborted
-        kept = None if self._settings_before is None else (self._state(), self._settings_after)
-        self._savepoints.append(_Savepoint(name, transaction.core.mark(), rows.catalog, kept, dict(self.cursors)))
+        settings = None if self._settings_before is None else (self._state(), self._settings_after)
+        self._savepoints.append(_Savepoint(name, transaction.core.mark(), rows.catalog, settings, dict(self.cursors)))
 
     def release(self, name: str) -> None:
-        """Forgets a savepoint and those after it; what was done stays."""
+        """Forgets a savepoint and those after it, and keeps their changes."""
         del self._savepoints[self._find_savepoint(name):]
 
     def rollback_to(self, name: str) -> None:
@@ -236,7 +237,7 @@ class Session(SessionState):
 
     @contextmanager
     def failing(self) -> Iterator[None]:
-        """For what comes before a statement runs: an error there fails the open transaction as well."""
+        """Wraps the work before a statement runs, so that an error in it fails the open transaction as well."""
         if self.is_failed:
             raise TransactionAborted
         try:
@@ -246,7 +247,7 @@ class Session(SessionState):
             raise
 
     def run(self, function: Callable[[RowTransaction], T], *, writes: bool = True) -> T:
-        """Calls `function` with the rows of the open transaction, or of one made for it, which is then committed."""
+        """Calls `function` with the rows of the open transaction, or of a new one that is then committed."""
         if writes and not self.may_write:
             self.require(Role.WRITER, "change rows")
         before, self.cancellation = self.cancellation, Cancellation(self.statement_timeout_s, self.within)
@@ -281,13 +282,13 @@ class Session(SessionState):
             if transaction.is_open:
                 transaction.core.rollback_to(mark)
                 self._set_catalog(rows, self._renewed(rows, catalog))
-                if self.is_failed and not self._savepoints:      # nothing is left to go back to: others need not wait
+                if self.is_failed and not self._savepoints:      # no savepoint to return to: release its locks now
                     transaction.rollback()
             raise
 
     def _run_settled(self, function: Callable[[RowTransaction], T], transaction: KeyTransaction, rows: RowTransaction
                      ) -> T:
-        """A statement at "read committed": again, as of a newer moment, until nobody has changed what it has seen."""
+        """Runs a statement at "read committed": repeats it on a newer snapshot until nothing it read has changed."""
         mark, catalog, build_count = transaction.core.mark(), rows.catalog, len(self._later)
         while True:
             with self._context(rows):
@@ -316,7 +317,7 @@ class Session(SessionState):
             self.commits.begin()
         tries = Tries(RETRY_TIMEOUT_S)
         while True:
-            # a statement alone that is run again after each conflict is at "read committed", and more
+            # A single statement that is retried after each conflict satisfies "read committed" at either level.
             transaction = self._database.transaction(
                 isolation="serializable" if self.default_isolation == "serializable" else "snapshot")
             rows = self.rows_of(transaction)
@@ -353,10 +354,10 @@ class Session(SessionState):
 
     def execute(self, statement: plan.Statement, parameters: Sequence[Any] = (), tag: str = "",
                 used: Iterable[int] = (), version: int | None = None) -> Result:
-        """Runs a bound statement. `used`: the relations it names; unless it only reads, in a transaction of its own,
-        the commit is refused when the definition of one has changed. StalePlan: the catalog is not that of `version`.
-        FieldMismatch: a plan.Field has another type, whose `label` is its path. After both nothing has happened, and
-        the statement may be planned anew."""
+        """Runs a bound statement. `used` are the relations it names: the commit fails if the definition of one has
+        changed, unless the statement only reads, in a transaction of its own. StalePlan: the catalog is not at
+        `version`. FieldMismatch: a plan.Field has another type; the error's `label` is its path. After either error
+        nothing was done, and the statement may be planned again."""
         if (first := self._run_first(statement, parameters)) is not None:
             return first
         writes = not isinstance(statement, plan.Query)
@@ -371,7 +372,8 @@ class Session(SessionState):
         return self.run(work, writes=writes)
 
     def _run_first(self, statement: plan.Statement, parameters: Sequence[Any]) -> Result | None:
-        """The first run of a statement that has a shorter way (fast/statements.py); frontends do so with others."""
+        """Runs a statement for the first time by its fast path (fast/statements.py); frontends make the later runs.
+        None: use the general path."""
         fast = self.executor.prepared.first(statement)
         if fast is None or self.only_executor is not None or self.executor.profiles is not None or not (
                 fast.is_exact or not parameters):
@@ -380,8 +382,8 @@ class Session(SessionState):
 
     def stream(self, query: plan.Query, parameters: Sequence[Any], use: Callable[[RowStream], T],
                version: int | None = None) -> T:
-        """Calls `use` with the rows of a bound query while its transaction is open. They are computed as `use` asks for
-        them, so there may be more than memory holds. StalePlan as of execute()."""
+        """Calls `use` with the rows of a bound query while its transaction is open. The rows are computed on demand, so
+        they need not fit into memory. StalePlan as for execute()."""
         def work(rows: RowTransaction) -> T:
             _require_version(rows, version)
             return self.executor.stream(query, rows, parameters, use)
@@ -390,8 +392,8 @@ class Session(SessionState):
 
     def execute_many(self, statement: plan.Change | plan.Steps, parameters: Sequence[Sequence[Any]],
                      version: int | None = None) -> int:
-        """Runs a bound change for each row of parameters, all or none; how many rows it changed. StalePlan as of
-        execute()."""
+        """Runs a bound change for each row of parameters, atomically, and returns the number of changed rows. StalePlan
+        as for execute()."""
         def work(rows: RowTransaction) -> int:
             _require_version(rows, version)
             return self.executor.execute_many(statement, rows, parameters)
@@ -399,18 +401,18 @@ class Session(SessionState):
         return self.run(work)
 
     def interrupt(self) -> None:
-        """From any thread: the statement that runs ends with StatementCancelled at the next occasion. One that is plain
-        enough to be a single read or write (fast/statements.py) runs to its end."""
+        """Ends the running statement with StatementCancelled at its next check. Any thread may call this. A statement
+        that is a single read or write (fast/statements.py) runs to its end."""
         if (running := self.cancellation) is not None:
             running.cancel()
 
     # ---------------------------------------------------------------- definitions
 
     def define(self, rows: RowTransaction, apply: Callable[[Catalog], Change], *, least: Role = Role.ADMIN) -> Change:
-        """Changes the catalog inside the transaction of `rows` and does the work on rows that follows from it. What it
-        reads for that is validated at any isolation. InsufficientPrivilege: the session's role is below `least`, and
-        other objects than its temporary ones change."""
-        _ = self.engine.upkeep                               # it runs from the first definition on
+        """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
+        are validated at every isolation level. InsufficientPrivilege: the session's role is below `least`, and the
+        change affects more than its temporary objects."""
+        _ = self.engine.upkeep                               # upkeep starts with the first definition
         change = apply(rows.catalog)
         if change.work:
             return self._define_with_work(rows, change, least)
@@ -430,7 +432,7 @@ class Session(SessionState):
         self._set_catalog(rows, change.catalog, least)
         after = row_work.execute(rows, change.work)
         if after is not change.catalog:
-            rows.catalog = change.catalog                    # execute() has left what is not saved yet
+            rows.catalog = change.catalog                    # execute() has set a catalog that is not saved yet
             self._set_catalog(rows, after)
         self._later += later
         for item in change.work:
@@ -439,8 +441,8 @@ class Session(SessionState):
         return change
 
     def _set_catalog(self, rows: RowTransaction, catalog: Catalog, least: Role = Role.READER) -> None:
-        """What the transaction sees from here on. After going back to a savepoint its rows are the old ones again.
-        InsufficientPrivilege: there is something to be saved, and the session's role is below `least`."""
+        """Sets the catalog that the transaction sees, and saves it unless the store has it, as after a rollback to a
+        savepoint. InsufficientPrivilege: it must be saved, and the session's role is below `least`."""
         if catalog.version == rows.catalog.version:
             return
         if (unsaved := self.unsaved(rows, catalog)) is not None:
@@ -460,9 +462,9 @@ class Session(SessionState):
             self.run(self._drop_temporary, writes=False)     # a transaction that only reads may do it, too
 
     def _keep_temporary(self, catalog: Catalog) -> None:
-        """A transaction that saw `catalog` is committed."""
+        """Keeps the temporary objects of `catalog`, whose transaction has committed."""
         if self._temporary.are_used and self._temporary.keep(catalog):
-            self.note_scope()                                # names mean something else
+            self.note_scope()                                # names may resolve differently now
 
     def _drop_temporary(self, rows: RowTransaction) -> None:
         self._drop(rows, [item.id for item in self._temporary.inside(rows.catalog)[1:]])
@@ -473,7 +475,7 @@ class Session(SessionState):
             self.define(rows, lambda catalog: drop_relations(catalog, relations, cascade=True))
 
     def _end_temporary(self, rows: RowTransaction) -> None:
-        """What ON COMMIT says."""
+        """Applies the ON COMMIT clauses of temporary tables."""
         for number, is_dropped in self._temporary.at_commit.items():
             if rows.catalog.get(number) is None:             # dropped, or never committed
                 continue
@@ -488,11 +490,11 @@ class Session(SessionState):
             self.engine.upkeep.build(item)
 
     def close(self) -> None:
-        """Rolls back what is open, and drops what is temporary."""
+        """Rolls back the open transaction, releases advisory locks and drops temporary objects."""
         if self._transaction is not None and self._owns_transaction:
             self.rollback()
         self.release_locks()
-        with suppress(PhantomError):                         # then the next opening drops them
+        with suppress(PhantomError):                         # on failure, the next open drops them
             self.discard_temporary()
 
 

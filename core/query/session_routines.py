@@ -45,7 +45,8 @@ class SessionRoutines:
             return returned
 
     def call(self, function: int, arguments: Sequence[Any], may_write: bool) -> Any:
-        """FeatureNotSupported: it changes rows while a statement reads them, or the vector executor calls it."""
+        """Calls a function. FeatureNotSupported: it changes rows while a statement reads them, or the vector executor
+        calls it."""
         if get_ident() != self._thread:
             raise FeatureNotSupported("a function with a block in PL/pgSQL cannot be called in this query")
         with self._inside() as session:

@@ -1,4 +1,4 @@
-"""What functions ask of the session that they run in: sequences, and advisory locks."""
+"""The services that a session provides to functions: sequences and advisory locks."""
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 
 
 def relation_named(catalog: Catalog, database: int, search_path: Iterable[str], text: str) -> Relation | None:
-    """That of a text in nextval() and its like: by the name as it is written, as stored defaults have it, else as
-    PostgreSQL reads it, where Item is "item", and "My.Item" one name."""
+    """The relation that a text in nextval() and similar functions names. It is looked up first as written, as stored
+    defaults have it, then by PostgreSQL's rules, where Item is "item" and "My.Item" is one name."""
     def find(name: str, *schema: str) -> Relation | None:
         path = (catalog.schema(database, item) for item in schema or search_path)
-        return catalog.find([known.id for known in path if known is not None], name)
+        return catalog.find([entry.id for entry in path if entry is not None], name)
 
     schema, _, plain = text.rpartition(".")
     relation = find(plain.strip('"'), *filter(None, [schema.strip('"')]))
@@ -36,7 +36,7 @@ def relation_named(catalog: Catalog, database: int, search_path: Iterable[str], 
 
 
 class SessionSequences:
-    """nextval() and its like for one statement: sequences by name, and what this session took last."""
+    """nextval() and related functions for one statement: sequences by name, and this session's last values."""
 
     def __init__(self, session: SessionState, rows: RowTransaction) -> None:
         self._session, self._rows = session, rows
@@ -67,7 +67,7 @@ class SessionSequences:
         return values[sequence.id]
 
     def state(self, sequence: int) -> tuple[int, int, bool]:
-        """last_value, log_cnt and is_called of the one with this id."""
+        """last_value, log_cnt and is_called of the sequence with this id."""
         value, is_called = self._rows.sequences.current(self._rows.catalog.sequence(sequence))
         return value, 0, is_called
 
@@ -87,14 +87,14 @@ class SessionSequences:
 
 
 class SessionLocks:
-    """pg_advisory_lock() and its like for one statement. `numbers`: one, or two."""
+    """pg_advisory_lock() and related functions for one statement. One or two `numbers` identify a lock."""
 
     def __init__(self, session: SessionState, rows: RowTransaction) -> None:
         self._session, self._rows, self._locks = session, rows, session.engine.advisory_locks
 
     def take(self, numbers: tuple[int, ...], *, is_shared: bool, is_local: bool, waits: bool) -> bool:
-        """Whether it was free, or has become so. A transaction that has read nothing yet sees what the holder before it
-        has committed. LockNotAvailable: lock_timeout is over."""
+        """Whether the lock was acquired. A transaction that has read nothing yet then sees what the previous holder has
+        committed. LockNotAvailable: lock_timeout has expired."""
         from phantomdb.core.advisory_locks import AdvisoryHolder
         session = self._session
         if session.advisory_holder is None:
@@ -109,11 +109,11 @@ class SessionLocks:
         return is_taken
 
     def give_back(self, numbers: tuple[int, ...], *, is_shared: bool) -> bool:
-        """False: it was not taken for the session."""
+        """Releases a session lock; False: the session does not hold it."""
         holder = self._session.advisory_holder
         return holder is not None and self._locks.release(holder.number, (self._session.name, numbers),
                                                           is_shared=is_shared)
 
     def give_back_all(self) -> None:
-        """Those that were taken for the session."""
+        """Releases all session locks."""
         self._session.release_locks(are_local=False)

@@ -1,4 +1,4 @@
-"""What statements know of the session that they run in: who it is, its settings, its open transaction."""
+"""The state of a session that statements use: its user, its settings, its open transaction."""
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
@@ -26,18 +26,18 @@ ExecutorName = Literal["row", "vector"]
 
 
 class Commits(Protocol):
-    """For a server, which writes its answer with the transaction that it is the answer to."""
+    """Commit hooks for a server, which stores its answer to a call in that call's transaction."""
 
     def begin(self) -> None:
-        """A transaction begins: one that was put off is committed now. RetryableConflict."""
+        """Called when a transaction begins; commits one that was deferred. RetryableConflict."""
 
     def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool) -> bool:
-        """Before a commit. True: it is put off, and everything else goes on as if it had been done. `is_all`: nothing
-        that is done afterwards depends on it."""
+        """Called before a commit. True: the commit is deferred, and the caller continues as if it were done. `is_all`:
+        no later work depends on the commit."""
 
 
 class OpenDatabase(Protocol):
-    """The database of a session, which stays open as long as that."""
+    """The database of a session. It stays open as long as the session lives."""
 
     @property
     def queries(self) -> QueryEngine: ...
@@ -45,15 +45,15 @@ class OpenDatabase(Protocol):
 
 
 class Cursor(Protocol):
-    """Rows of a query that a frontend gives in portions."""
+    """Rows of a query that a frontend returns in batches."""
 
     def outlives(self, is_committed: bool) -> bool:
-        """Whether it is still there after the transaction has ended."""
+        """Whether the cursor survives the end of the transaction."""
 
 
 @dataclass(frozen=True, slots=True)
 class SessionSettings:
-    """What SET changes, as it was at one time."""
+    """A snapshot of the settings that SET changes."""
 
     values: dict[str, str]
     search_path: tuple[str, ...]
@@ -64,7 +64,7 @@ class SessionSettings:
 
 
 def require(role: Role, least: Role, what: str) -> None:
-    """InsufficientPrivilege: a `role` may not do `what`, for which one must be `least`."""
+    """Raises InsufficientPrivilege if `role` is below `least`, the role needed to do `what`."""
     if role < least:
         raise InsufficientPrivilege(f"permission denied: a {role} may not {what}")
 
@@ -84,23 +84,23 @@ class SessionState:
         self.search_path = ("public",)
         self.statement_timeout_s: float | None = None
         self.default_isolation: Isolation = "serializable"
-        self.lock_timeout_s = LOCK_TIMEOUT_S                 # that FOR UPDATE and LOCK TABLE wait
+        self.lock_timeout_s = LOCK_TIMEOUT_S                 # how long FOR UPDATE and LOCK TABLE wait
         self.only_executor: ExecutorName | None = None       # None: whichever fits
         self.is_read_only = False
         self.cancellation: Cancellation | None = None        # of the statement that runs
-        self.within: Cancellation | None = None              # of what all statements are for, a request say
-        self.depth = 0                                       # of statements around those of this session
+        self.within: Cancellation | None = None              # of the request that the statements belong to
+        self.depth = 0                                       # how many statements this session is nested in
         self._transaction: KeyTransaction | None = None
         self.rows: RowTransaction | None = None               # of the open transaction
         self._stored_version = 0                             # of the catalog in the store that it sees
         self.is_failed = False                               # a statement failed: only a rollback is possible
         self.cursors: dict[str, Cursor] = {}
-        self._settings_before: SessionSettings | None = None             # of the transaction; None: it changed none
+        self._settings_before: SessionSettings | None = None             # at BEGIN; None: they are unchanged
         self._settings_after: SessionSettings | None = None              # what a commit leaves, after SET LOCAL
         self.sequence_values: dict[int, int] = {}            # last taken, by sequence; 0: of any
         self.advisory_holder: AdvisoryHolder | None = None   # once it has taken an advisory lock
         self.commits: Commits | None = None
-        self.lone_changes: LoneChanges | None = None         # made by the first (fast/statements.py)
+        self.lone_changes: LoneChanges | None = None         # created on first use (fast/statements.py)
 
     @property
     def search_path(self) -> tuple[str, ...]:
@@ -114,13 +114,12 @@ class SessionState:
         self.note_scope()
 
     def note_scope(self) -> None:
-        """What a text means depends on `scope`, besides the catalog: another after each change of the search path and
-        the time zone."""
+        """Updates `scope`, the search path and time zone. The meaning of a text depends on it and on the catalog."""
         self.scope = self._search_path, self.settings.get("timezone", "UTC")
 
     @property
     def visibility(self) -> Hashable:
-        """Equal where a query gives the same, in a session that another() makes."""
+        """A value that is equal for two sessions if a query gives the same result in their copies from another()."""
         return self.name, self.user, self.role, self.search_path, tuple(sorted(self.settings.items()))
 
     def require(self, least: Role, what: str) -> None:
@@ -130,8 +129,8 @@ class SessionState:
     # ---------------------------------------------------------------- settings
 
     def configure(self, change: Callable[[], None], *, is_local: bool = False) -> None:
-        """Calls `change`, which changes settings of this session. A rollback takes it back; a local change is taken
-        back by every end of the transaction, and without a transaction it is none."""
+        """Calls `change`, which changes settings of this session. A rollback undoes it. A local change is undone by a
+        commit, too, and has no effect outside a transaction."""
         if self._transaction is None:
             if not is_local:
                 change()
@@ -150,7 +149,7 @@ class SessionState:
 
     def _state(self) -> SessionSettings:
         return SessionSettings(dict(self.settings), self.search_path, self.statement_timeout_s, self.default_isolation,
-                         self.lock_timeout_s, self.only_executor)
+                               self.lock_timeout_s, self.only_executor)
 
     def _set_state(self, state: SessionSettings) -> None:
         self.settings = dict(state.values)
@@ -162,14 +161,13 @@ class SessionState:
 
     @property
     def holds_state(self) -> bool:
-        """Whether statements could tell this session from a new one with its settings: by temporary objects, locks or
-        cursors."""
+        """Whether the session has temporary objects, advisory locks or cursors, so that a new one cannot replace it."""
         return bool(self.cursors or self._temporary.are_used or (
             self.advisory_holder is not None and self.engine.advisory_locks.is_held_by(self.advisory_holder.number)))
 
     @property
     def has_work_at_commit(self) -> bool:
-        """Whether ON COMMIT of a temporary table says something."""
+        """Whether a temporary table has an ON COMMIT action."""
         return bool(self._temporary.at_commit)
 
     @property
@@ -179,17 +177,17 @@ class SessionState:
 
     @property
     def isolation(self) -> Isolation:
-        """Of the open transaction, or of those to come."""
+        """The level of the open transaction, or else the default."""
         return self.default_isolation if self._transaction is None else self._transaction.isolation
 
     def probe(self) -> KeyTransaction:
-        """A transaction of its own, to look at what others have committed by now; to be rolled back."""
+        """A separate transaction that sees what is committed by now. The caller must roll it back."""
         if self.commits is not None:
             self.commits.begin()
         return self._database.transaction(isolation="snapshot")
 
     def release_locks(self, *, are_local: bool | None = None) -> None:
-        """Gives advisory locks back: those taken for the transaction, or for the session; None: all."""
+        """Releases the advisory locks taken for the transaction, or those for the session; None: both."""
         if self.advisory_holder is not None:
             self.engine.advisory_locks.release_all(self.advisory_holder.number, are_local=are_local)
 
@@ -202,15 +200,15 @@ class SessionState:
 
     @property
     def catalog(self) -> Catalog:
-        """What the next statement sees."""
+        """The catalog that the next statement sees."""
         if self.rows is not None:
-            if self.cancellation is None and self.rows.transaction.is_open:          # none is running
+            if self.cancellation is None and self.rows.transaction.is_open:          # no statement is running
                 self.renew(self.rows)
             return self.rows.catalog
         return self._temporary.seen_with(self.permanent_catalog())
 
     def permanent_catalog(self, rows: RowTransaction | None = None) -> Catalog:
-        """What `rows` or the next statement sees, without temporary objects: for what sessions share."""
+        """The catalog of `rows` or of the next statement, without temporary objects, for caches that sessions share."""
         rows = rows or self.rows
         if rows is not None:
             return self.engine.tables.catalogs.at(rows.transaction) if self._temporary.are_used else rows.catalog
@@ -227,16 +225,16 @@ class SessionState:
         return rows
 
     def renew(self, rows: RowTransaction) -> None:
-        """Before a statement: at "read committed" it sees what is committed by now."""
+        """Called before a statement: at "read committed" it moves the snapshot to the newest commit."""
         if rows.transaction.settles and not self.depth:
             if rows.transaction.is_holding and rows.transaction.core.settle():       # what was read without a statement
                 raise RetryableConflict
             rows.transaction.core.renew()
-            rows.fenced.clear()                              # what a statement rests on is settled with it
+            rows.fenced.clear()                              # each statement validates its own definitions
             rows.catalog = self._renewed(rows, rows.catalog)
 
     def _renewed(self, rows: RowTransaction, catalog: Catalog) -> Catalog:
-        """`catalog`, of this transaction, with the changes that others have made since it was seen."""
+        """This transaction's `catalog`, with the changes that others have committed since it was read."""
         if not rows.transaction.settles or self.depth:
             return catalog
         stored = self.engine.tables.catalogs.at(rows.transaction)
@@ -246,15 +244,15 @@ class SessionState:
         return self._temporary.moved(catalog, stored)
 
     def unsaved(self, rows: RowTransaction, catalog: Catalog) -> Catalog | None:
-        """What of `catalog` is to be saved; None: the store has it all, as the transaction sees it."""
-        known, wanted = self.engine.tables.catalogs.at(rows.transaction), self._temporary.without(catalog)
-        is_known = wanted.version == known.version or (
-            wanted is not catalog and not any(wanted.objects.differences(known.objects)))
-        return None if is_known else wanted
+        """The part of `catalog` that must be saved; None: the store, as the transaction sees it, has it all."""
+        stored, permanent = self.engine.tables.catalogs.at(rows.transaction), self._temporary.without(catalog)
+        is_saved = permanent.version == stored.version or (
+            permanent is not catalog and not any(permanent.objects.differences(stored.objects)))
+        return None if is_saved else permanent
 
     def refresh(self, rows: RowTransaction) -> bool:
-        """Moves the snapshot to now if nothing has been read yet; whether it did. RetryableConflict: the catalog, for
-        which the statement is bound, is another one now. At "read committed" the statement is run again instead."""
+        """Moves the snapshot to now if nothing has been read yet, and returns whether it did. RetryableConflict: the
+        catalog has changed since the statement was bound. At "read committed" the statement is run again instead."""
         if rows.transaction.settles:
             return False
         moved = rows.transaction.core.refresh()

@@ -1,11 +1,11 @@
-"""Work on more rows than memory is to hold: what does not fit waits as bytes in a temporary file.
+"""Sorting and grouping of more rows than fit into memory: the excess is spilled to a temporary file.
 
-    sort      what fits is sorted and written, a run; at the end all runs are merged
-    Aside     rows put aside in parts, each to be worked on by itself later
+    sort               rows are sorted and written in runs that fit into memory; at the end all runs are merged
+    SpillPartitions    rows are partitioned by a hash, and each part is processed by itself later
 
     | size u32 | row | size u32 | row | ...           a piece: some rows, written and read in their order
 
-The file has no name, so it is gone with whoever has it open.
+The file has no name, so it disappears when it is closed or its process dies.
 """
 from __future__ import annotations
 
@@ -22,15 +22,15 @@ from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.query.errors import OutOfQueryMemory
 
 T = TypeVar("T")
-ROW_BYTES = 300                          # of a row in memory, beside twice its bytes: objects, and its key
+ROW_BYTES = 300                          # overhead of a row in memory (objects, key), beyond twice its bytes
 READ_BYTES = 64 << 10
-FEW_ROWS = 10_000                        # of a result, kept while all others are left out
+FEW_ROWS = 10_000                        # up to this limit, a sort keeps only the first rows in a heap
 PARTS = 16
 
 
 @dataclass(frozen=True, slots=True)
 class Workspace:
-    """What one piece of work may take. `folder` None: the system's for temporary files."""
+    """The budget of one sort or grouping. `folder` None: the system's folder for temporary files."""
 
     memory_bytes: int = 128 << 20
     file_bytes: int = 16 << 30
@@ -38,9 +38,8 @@ class Workspace:
 
     def sort(self, items: Iterable[T], key: Callable[[T], Any], pack: Callable[[T], bytes],
              unpack: Callable[[bytes], T], limit: int = 0) -> Iterator[T]:
-        """The items in the order of their keys, equal ones as they came; with a `limit` the first ones. What comes out
-        has been packed and unpacked, which must leave the key as it is. OutOfQueryMemory: `file_bytes` are not
-        enough."""
+        """A stable sort of the items by `key`; with a `limit`, only the first ones. The results have been packed and
+        unpacked, which must not change their keys. OutOfQueryMemory: `file_bytes` is too small."""
         if 0 < limit <= FEW_ROWS:
             return map(unpack, map(pack, heapq.nsmallest(limit, items, key)))
         return itertools.islice(self._sorted(items, key, pack, unpack), limit or None)
@@ -64,7 +63,7 @@ class Workspace:
 
 
 def _in_order(rows: list[tuple[Any, bytes]]) -> Iterator[bytes]:
-    """The rows by their keys. Each is given up when it has been read, and the list is empty at the end."""
+    """Yields the rows in key order, removing each from the list to free its memory."""
     rows.sort(key=itemgetter(0))
     rows.reverse()
     while rows:
@@ -80,7 +79,7 @@ class TemporaryRows:
         self._most, self._size = workspace.file_bytes, 0
 
     def write(self, rows: Iterable[bytes]) -> tuple[int, int]:
-        """Where the piece stands."""
+        """Appends the rows as one piece, and returns its (start, stop) offsets."""
         start = self._size
         for row in rows:
             self._size += 4 + len(row)
@@ -105,30 +104,30 @@ class TemporaryRows:
             at += needed
 
 
-class Aside:
-    """Rows in parts by a number. All of one number are in one part, in their order."""
+class SpillPartitions:
+    """Rows on disk, partitioned by a hash. Rows with the same hash are in the same part, in their original order."""
 
     def __init__(self, workspace: Workspace) -> None:
         self._file = TemporaryRows(workspace)
         self._most_bytes = max(READ_BYTES, workspace.memory_bytes // 4) // PARTS
-        self._waiting: list[list[bytes]] = [[] for _ in range(PARTS)]
+        self._buffers: list[list[bytes]] = [[] for _ in range(PARTS)]
         self._sizes = [0] * PARTS
         self._pieces: list[list[tuple[int, int]]] = [[] for _ in range(PARTS)]
 
-    def add(self, number: int, row: bytes) -> None:
-        part = number % PARTS
-        self._waiting[part].append(row)
+    def add(self, hash_: int, row: bytes) -> None:
+        part = hash_ % PARTS
+        self._buffers[part].append(row)
         self._sizes[part] += len(row)
         if self._sizes[part] > self._most_bytes:
             self._write(part)
 
     def _write(self, part: int) -> None:
-        if self._waiting[part]:
-            self._pieces[part].append(self._file.write(self._waiting[part]))
-        self._waiting[part], self._sizes[part] = [], 0
+        if self._buffers[part]:
+            self._pieces[part].append(self._file.write(self._buffers[part]))
+        self._buffers[part], self._sizes[part] = [], 0
 
     def parts(self) -> Iterator[Iterator[bytes]]:
-        """One after the other; nothing is added any more."""
+        """The rows of each part in turn. No row may be added afterwards."""
         for part in range(PARTS):
             self._write(part)
         for pieces in self._pieces:

@@ -69,7 +69,7 @@ def database_exists(file_system: FileSystem, directory: str | os.PathLike[str]) 
 
 
 def holds_files(file_system: FileSystem, directory: str | os.PathLike[str]) -> bool:
-    """Whether the folder has any file of a database, even a damaged one. CURRENT is no evidence: LevelDB has one,
+    """Whether the folder has any file of a database, even a damaged one. CURRENT does not count: LevelDB has one,
     too."""
     names = file_system.list_dir(directory)
     return any(map(numbered, names)) or any(

@@ -287,9 +287,9 @@ class MemoryFileSystem:
             chosen: list[_Change] = []
             left: list[_Change] = []
             for change in reversed(self._unsynced):
-                places = {(id(where), name) for where, name, _ in change}
-                if needed & places or any(where is folder for where, _, _ in change):
-                    needed |= places
+                entries = {(id(where), name) for where, name, _ in change}
+                if needed & entries or any(where is folder for where, _, _ in change):
+                    needed |= entries
                     chosen.append(change)
                 else:
                     left.append(change)

@@ -43,11 +43,11 @@ class Outgoing:
         rows.fence(key.target)
         self._rows, self.table, self.key = rows, table, key
         layout = rows.layout(table.id)
-        places = [layout.positions[number] for number in key.columns]
-        self.positions = frozenset(places)
-        self._pick = picker(places)
+        positions = [layout.positions[number] for number in key.columns]
+        self.positions = frozenset(positions)
+        self._pick = picker(positions)
         self._parent = ParentKeys(rows, rows.layout(key.target), key.target_columns)
-        self._convert = _conversion([table.columns[at].type for at in places], self._parent.types)
+        self._convert = _conversion([table.columns[at].type for at in positions], self._parent.types)
         self._known: set[bytes] = set()
 
     def require(self, orphans: list[Orphan], row: Row, row_key: bytes) -> None:
@@ -95,8 +95,8 @@ def parent_index(child: Table, key: ForeignKey, parent: TableLayout) -> ColumnIn
     if not keys.is_plain:
         return None
     positions = {column.id: position for position, column in enumerate(child.columns)}
-    places = [positions[key.columns[key.target_columns.index(number)]] for number in order]
-    return ColumnIndex(keys.prefix, keys.codec, places, len(child.columns), True, False)
+    key_positions = [positions[key.columns[key.target_columns.index(number)]] for number in order]
+    return ColumnIndex(keys.prefix, keys.codec, key_positions, len(child.columns), True, False)
 
 
 def _unique_index(layout: TableLayout, columns: Sequence[int]) -> IndexLayout:
@@ -166,9 +166,9 @@ class Incoming:
     def __init__(self, rows: RowTransaction, child: Table, key: ForeignKey) -> None:
         self.child, self.key = child, key
         layout = rows.layout(key.target)
-        places = [layout.positions[number] for number in key.target_columns]
-        self.positions = frozenset(places)
-        self._pick = picker(places)
+        positions = [layout.positions[number] for number in key.target_columns]
+        self.positions = frozenset(positions)
+        self._pick = picker(positions)
         self._parent = ParentKeys(rows, layout, key.target_columns)
 
     def note(self, departures: list[Departure], old: Row, new: Row | None) -> None:

@@ -69,10 +69,10 @@ class TableLayout:
         self._pick_record = _with_null(pick) if self._dropped else pick
         self.missing = tuple(columns[position].missing if position < len(columns) else None for position in stored)
         # from key values + record values to the order of columns
-        places = {} if self.has_hidden_key else {number: at for at, number in enumerate(table.primary_key)}
-        first = 1 if self.has_hidden_key else len(places)
-        places |= {number: first + at for at, number in enumerate(table.record_columns) if number != ROW_ID}
-        self._pick_row = picker([places[column.id] for column in columns])
+        stored_at = {} if self.has_hidden_key else {number: at for at, number in enumerate(table.primary_key)}
+        first = 1 if self.has_hidden_key else len(stored_at)
+        stored_at |= {number: first + at for at, number in enumerate(table.record_columns) if number != ROW_ID}
+        self._pick_row = picker([stored_at[column.id] for column in columns])
 
         self.indexes = tuple(IndexLayout(index, table, self.positions) for index in table.indexes
                              if index.state is not IndexState.DROPPING)

@@ -24,7 +24,7 @@ class Routines(Protocol):
 
 
 class SkippedRow(Exception):
-    """A trigger does not want the row to be written."""
+    """Raised when a trigger suppresses the write of a row."""
 
 
 class CompiledTrigger(NamedTuple):
@@ -56,10 +56,10 @@ class CompiledTrigger(NamedTuple):
 class BlockTrigger:
     """A trigger whose function runs as a block."""
 
-    def __init__(self, table: Table, trigger: Trigger, places: Mapping[int, int]) -> None:
+    def __init__(self, table: Table, trigger: Trigger, inputs: Mapping[int, int]) -> None:
         self.table, self.trigger = table, trigger
-        self._condition = None if trigger.condition is None else _compiled(trigger.condition, places)
-        self._columns = [places[column] for column in trigger.columns]
+        self._condition = None if trigger.condition is None else _compiled(trigger.condition, inputs)
+        self._columns = [inputs[column] for column in trigger.columns]
 
     def is_for(self, new: Sequence[Any] | None, old: Sequence[Any] | None) -> bool:
         """Whether the trigger is for this kind of change, and for the columns that an update has changed."""
@@ -69,7 +69,7 @@ class BlockTrigger:
             not self._columns or any(new[position] is not old[position] for position in self._columns))
 
     def fire(self, routines: Routines | None, new: Sequence[Any] | None, old: Sequence[Any] | None) -> Row | None:
-        """The row that the function returns; the row itself if the trigger is not for this change."""
+        """The row that the trigger returns; the unchanged row if the trigger does not apply to this change."""
         row = old if new is None else new
         assert row is not None
         trigger, width = self.trigger, len(row)
@@ -100,23 +100,23 @@ def triggers_of(table: Table, positions: Mapping[int, int]) -> tuple[Triggers, t
     if not table.triggers:
         return (), (), ()
     width = len(table.columns)
-    places = {**positions, **{OLD + number: width + position for number, position in positions.items()},
+    inputs = {**positions, **{OLD + number: width + position for number, position in positions.items()},
               OPERATION: 2 * width}
     triggers = sorted(table.triggers, key=lambda trigger: trigger.name)
-    return (tuple([BlockTrigger(table, trigger, places) if trigger.is_block else _of_steps(trigger, places)
+    return (tuple([BlockTrigger(table, trigger, inputs) if trigger.is_block else _of_steps(trigger, inputs)
                    for trigger in triggers if not trigger.is_after and (trigger.on_insert or trigger.on_update)]),
-            tuple([BlockTrigger(table, trigger, places) for trigger in triggers
+            tuple([BlockTrigger(table, trigger, inputs) for trigger in triggers
                    if trigger.on_delete and not trigger.is_after]),
-            tuple([BlockTrigger(table, trigger, places) for trigger in triggers if trigger.is_after]))
+            tuple([BlockTrigger(table, trigger, inputs) for trigger in triggers if trigger.is_after]))
 
 
-def _of_steps(trigger: Trigger, places: Mapping[int, int]) -> CompiledTrigger:
-    condition = None if trigger.condition is None else _compiled(trigger.condition, places)
+def _of_steps(trigger: Trigger, inputs: Mapping[int, int]) -> CompiledTrigger:
+    condition = None if trigger.condition is None else _compiled(trigger.condition, inputs)
     return CompiledTrigger(
         trigger.on_insert, trigger.on_update, condition,
-        tuple([(None if step.column is None else places[step.column], _compiled(step.value, places), step.otherwise)
+        tuple([(None if step.column is None else inputs[step.column], _compiled(step.value, inputs), step.otherwise)
                for step in trigger.steps]))
 
 
-def _compiled(stored: StoredExpression, places: Mapping[int, int]) -> Evaluator:
-    return compile_expression(stored.bound, places, _NO_CONTEXT)
+def _compiled(stored: StoredExpression, inputs: Mapping[int, int]) -> Evaluator:
+    return compile_expression(stored.bound, inputs, _NO_CONTEXT)

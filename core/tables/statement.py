@@ -154,17 +154,17 @@ def _plan_change(rows: RowTransaction, change: _Change, child: Table, key: Forei
     if change.values is None:
         return
     layout = rows.layout(child.id)
-    places = [layout.positions[number] for number in key.columns]
-    values: Sequence[Any] = [None] * len(places)
+    positions = [layout.positions[number] for number in key.columns]
+    values: Sequence[Any] = [None] * len(positions)
     if action is Action.SET_DEFAULT:
-        values = [DEFAULT] * len(places)
+        values = [DEFAULT] * len(positions)
         change.defaulted.append(key.name)
     elif action is Action.CASCADE:
         assert became is not None
         target = rows.catalog.table(key.target)
         values = [caster(target.column_by_id(other).type, child.columns[at].type, False)(value)
-                  for at, other, value in zip(places, key.target_columns, became, strict=True)]
-    for at, value in zip(places, values, strict=True):
+                  for at, other, value in zip(positions, key.target_columns, became, strict=True)]
+    for at, value in zip(positions, values, strict=True):
         change.values[at] = value
 
 

@@ -159,9 +159,9 @@ def _rewrite(rows: RowTransaction, item: RewriteRows) -> None:
     writer = statement.writer(item.after.id, is_upkeep=True)
     rows_before = [row for _, row in rows.scan(before)]
     rows.delete_ranges([before.range(), *(id_range(index.id) for index in item.before.indexes)])
-    places = [before.positions[column.id] for column in writer.layout.table.columns]
+    positions = [before.positions[column.id] for column in writer.layout.table.columns]
     for row in rows_before:
-        writer.insert([row[position] for position in places])
+        writer.insert([row[position] for position in positions])
     statement.finish()
 
 

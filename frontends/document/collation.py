@@ -1,4 +1,4 @@
-"""Collations: text as the people who read it compare it, with or without case and accents.
+"""Collations: comparing text by the rules of a language, with or without regard to case and accents.
 
     {"name": "ada"}, {"locale": "en", "strength": 2}    finds Ada and ADA
 
@@ -28,9 +28,9 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.documents import Documents, Match
 
 STRENGTH = 3                             # the default: case counts, too
-TEXTS_MAX = 100_000                      # whose keys are remembered
+TEXTS_MAX = 100_000                      # texts whose keys are cached
 BATCH = 1000                             # documents whose texts get their keys in one call
-# What each option may say; others would change the order.
+# The supported values of each option; others would change the order.
 _OPTIONS = {"caseLevel": (False,), "caseFirst": ("off",), "alternate": ("non-ignorable",), "backwards": (False,),
             "normalization": (False,), "maxVariable": ("punct", "space")}
 _NO_LANGUAGES = {"icu_noaccent", "nfc", "noaccent", "nocase"}            # collations of DuckDB alone
@@ -43,7 +43,7 @@ _COMPUTED = {"$expr", "$jsonSchema"}
 
 
 class Collation:
-    """`document`: as PyMongo's Collation has it."""
+    """A collation. `document` has the form of PyMongo's Collation.document."""
 
     def __init__(self, document: Mapping[str, Any]) -> None:
         """BadValue, CommandNotSupported."""
@@ -76,7 +76,7 @@ class Collation:
             self._keys[text] = _LEVEL_END.join(bytes.fromhex(key).split(_LEVEL_END)[:self._strength]).hex()
 
     def with_keys(self, value: Any) -> Any:
-        """The same with keys in the place of texts."""
+        """`value` with each text replaced by its sort key."""
         self._learn(_texts(value))
         return self._replaced(value)
 
@@ -88,14 +88,14 @@ class Collation:
         return list(map(self._replaced, value)) if isinstance(value, list | tuple) else value
 
     def check_update(self, update: Any, array_filters: Any) -> None:
-        """CommandNotSupported: it compares texts."""
+        """Raises CommandNotSupported if the update compares texts."""
         if array_filters or not isinstance(update, Mapping) or (compares := _COMPARING & set(_names(update))):
             what = "array filters or a pipeline" if array_filters or not isinstance(update, Mapping) else min(compares)
             raise CommandNotSupported(f"collation: an update with {what} is not supported")
 
     def find(self, documents: Documents, filter_: Mapping[str, Any] | None, variables: dict[str, Any], sort: Sort = (),
              limit: int = 0, hint: Any = None) -> Iterator[Match]:
-        """As Documents.find(). CommandNotSupported: the filter computes with texts."""
+        """Like Documents.find(). CommandNotSupported: the filter computes with texts."""
         plain, collated = _split(filter_ or {})
         if self._locale.lower() not in _locales():
             raise BadValue(f"Field 'locale' is invalid in: {dict(self.document)!r}")
@@ -131,7 +131,7 @@ def find_matches(documents: Documents, source: Mapping[str, Any] | None, filter_
 
 
 def collation_of(argument: Any) -> Collation | None:
-    """None: text is compared by code point."""
+    """The collation that an argument describes; None: text is compared by code point."""
     document = getattr(argument, "document", argument)
     if not document or document == {"locale": "simple"}:
         return None
@@ -173,7 +173,7 @@ def _fields(filter_: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _split(filter_: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
-    """The conditions that have no text to be compared, and those that have."""
+    """(the conditions that compare no text, those that do)"""
     plain: dict[str, Any] = {}
     collated: dict[str, Any] = {}
     for name, condition in filter_.items():
@@ -186,7 +186,8 @@ def _split(filter_: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
 
 
 def _kinds(condition: Any) -> Iterator[str]:
-    """What it has of texts: "text" that is compared, and a "pattern", which matches whatever the collation."""
+    """Yields "text" for each text that a condition compares, and "pattern" for each pattern, which ignores
+    collations."""
     if condition.__class__ is str:
         yield "text"
     elif isinstance(condition, Regex | re.Pattern):

@@ -270,7 +270,7 @@ class Collection:
                             session: Transaction | None = None, let: Mapping[str, Any] | None = None,
                             comment: Any = None, *, collation: Any = None) -> Document | None:
         """The document before the update, or with return_document=ReturnDocument.AFTER after it; None: none matches."""
-        return self._found(session, Update(
+        return self._find_and_modify(session, Update(
             filter, update, upsert=upsert, array_filters=array_filters, let=let, sort=sort, hint=hint,
             collation=collation, projection=projection, gives_new=bool(return_document)))
 
@@ -279,7 +279,7 @@ class Collection:
                              return_document: bool = False, hint: Any = None, session: Transaction | None = None,
                              let: Mapping[str, Any] | None = None, comment: Any = None, *, collation: Any = None
                              ) -> Document | None:
-        return self._found(session, Update(
+        return self._find_and_modify(session, Update(
             filter, replacement, is_replacement=True, upsert=upsert, let=let, sort=sort, hint=hint, collation=collation,
             projection=projection, gives_new=bool(return_document)))
 
@@ -287,10 +287,10 @@ class Collection:
                             sort: SortArgument | None = None, hint: Any = None, session: Transaction | None = None,
                             let: Mapping[str, Any] | None = None, comment: Any = None, *, collation: Any = None
                             ) -> Document | None:
-        return self._found(session, Delete(filter, let=let, sort=sort, hint=hint, collation=collation,
-                                           projection=projection))
+        return self._find_and_modify(session, Delete(
+            filter, let=let, sort=sort, hint=hint, collation=collation, projection=projection))
 
-    def _found(self, session: Transaction | None, operation: Update | Delete) -> Document | None:
+    def _find_and_modify(self, session: Transaction | None, operation: Update | Delete) -> Document | None:
         outcome = self._runner.write(session, operation.run, creates=operation.creates)
         return None if outcome is None else outcome.document
 

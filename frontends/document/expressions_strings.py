@@ -224,7 +224,7 @@ def _regex(name: str, otherwise: Callable[[], Any]) -> Callable[[Callable[[Expre
     return decorate
 
 
-def _found(match: Any) -> dict[str, Any]:
+def _match_document(match: Any) -> dict[str, Any]:
     return {"match": match.group(), "idx": match.start(), "captures": list(match.groups())}
 
 
@@ -236,9 +236,9 @@ def regex_match(expression: Expression, text: str, limit: Any) -> bool:
 @_regex("$regexFind", type(None))
 def regex_find(expression: Expression, text: str, limit: Any) -> Any:
     match = expression.search(text, limit)
-    return None if match is None else _found(match)
+    return None if match is None else _match_document(match)
 
 
 @_regex("$regexFindAll", list)
 def regex_find_all(expression: Expression, text: str, limit: Any) -> list[dict[str, Any]]:
-    return [_found(match) for match in expression.matches(text, limit=limit)]
+    return [_match_document(match) for match in expression.matches(text, limit=limit)]

@@ -80,7 +80,7 @@ class Update:
         self.collation = collation_of(collation)
         if self.collation is not None:
             self.collation.check_update(update, array_filters)
-        self.given = filter_, update
+        self.source = filter_, update
         self.is_many, self.creates = is_many, bool(upsert)
         self.filter = compile_filter(filter_, dict(let or {}))
         self.update: CompiledUpdate = compile_update(update, array_filters, let)
@@ -96,7 +96,7 @@ class Update:
         outcome = Outcome()
         limit = 0 if self.is_many else 1
         for match in documents.read(among, self.filter) if among is not None else find_matches(
-                documents, self.given[0], self.filter, self.collation, self.sort, limit, self.hint):
+                documents, self.source[0], self.filter, self.collation, self.sort, limit, self.hint):
             changed = self.update.apply(match.document, match.position)
             if self.update.gives_all:
                 changed = documents.table.with_key_of(match.document, changed)
@@ -119,7 +119,7 @@ class Update:
             outcome.document = self.projection.apply(document, -1 if match is None else match.position)
 
     def shown(self) -> Document:
-        return {"q": self.given[0], "u": self.given[1], "multi": self.is_many, "upsert": self.creates}
+        return {"q": self.source[0], "u": self.source[1], "multi": self.is_many, "upsert": self.creates}
 
 
 class Delete:
@@ -131,7 +131,7 @@ class Delete:
                  sort: SortArgument | None = None, hint: Any = None, collation: Any = None,
                  projection: Projection = None) -> None:
         self.collation = collation_of(collation)
-        self.given, self.is_many = filter_, is_many
+        self.source, self.is_many = filter_, is_many
         self.filter = compile_filter(filter_, dict(let or {}))
         self.sort, self.hint = [] if sort is None else sort_pairs(sort), hint
         self.projection = compile_projection(projection)
@@ -141,7 +141,7 @@ class Delete:
         outcome = Outcome()
         limit = 0 if self.is_many else 1
         for match in documents.read(among, self.filter) if among is not None else find_matches(
-                documents, self.given, self.filter, self.collation, self.sort, limit, self.hint):
+                documents, self.source, self.filter, self.collation, self.sort, limit, self.hint):
             documents.remove(match)
             outcome.removed += 1
             if not self.is_many:
@@ -152,4 +152,4 @@ class Delete:
         return outcome
 
     def shown(self) -> Document:
-        return {"q": self.given, "limit": 0 if self.is_many else 1}
+        return {"q": self.source, "limit": 0 if self.is_many else 1}

@@ -7,7 +7,7 @@ from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from phantomdb.core.query.workspace import Aside
+from phantomdb.core.query.workspace import SpillPartitions
 from phantomdb.frontends.document.accumulators import Accumulator, First, State, compile_accumulator
 from phantomdb.frontends.document.errors import CommandNotSupported
 from phantomdb.frontends.document.expression_base import fail
@@ -64,7 +64,7 @@ def group_stage(argument: Any, context: Context) -> Stage:
     def run(documents: Iterable[Document], depth: int = 0) -> Iterator[Document]:
         """Computes the groups that fit into memory, and writes the documents of all others to parts on disk."""
         groups: dict[Any, tuple[Any, list[State]]] = {}
-        aside: Aside | None = None
+        spilled: SpillPartitions | None = None
         size = 0
         for document in documents:
             value = evaluated(group_by, document, context)
@@ -72,15 +72,15 @@ def group_stage(argument: Any, context: Context) -> Stage:
             group = groups.get(key)
             if group is None:
                 if size > most_bytes and depth < MOST_DEPTH:
-                    aside = aside or Aside(context.workspace)
-                    aside.add(hash((depth, key)), pack(document))
+                    spilled = spilled or SpillPartitions(context.workspace)
+                    spilled.add(hash((depth, key)), pack(document))
                     continue
                 group = groups[key] = (value, gatherer.start())
                 size += least_bytes + sys.getsizeof(value)
             gatherer.add(group[1], document)
         for key in list(groups):
             yield gatherer.result(*groups.pop(key))
-        for part in aside.parts() if aside is not None else ():
+        for part in spilled.parts() if spilled is not None else ():
             yield from run(map(decode, part), depth + 1)
     return run
 

@@ -53,7 +53,7 @@ class Output:
 
 # -------------------------------------------------------------------- frames
 
-def _place(bound: Any, index: int, count: int, is_lower: bool) -> int:
+def _position(bound: Any, index: int, count: int, is_lower: bool) -> int:
     if bound == UNBOUNDED:
         return 0 if is_lower else count
     offset = 0 if bound == CURRENT else bound
@@ -89,7 +89,7 @@ def compile_frames(window: Mapping[str, Any] | None, output: Output) -> Callable
         low, high = _bounds(window, "documents")
         if (low, high) != (UNBOUNDED, UNBOUNDED):
             output.need_sort("Document-based bounds")
-        return lambda rows: [(_place(low, index, len(rows), True), _place(high, index, len(rows), False))
+        return lambda rows: [(_position(low, index, len(rows), True), _position(high, index, len(rows), False))
                              for index in range(len(rows))]
     low, high = _bounds(window, "range")
     unit = unit_of(window["unit"], "window") if "unit" in window else None

@@ -133,7 +133,7 @@ class ChangeStream:
         for position, change in enumerate(batch.changes, 1):
             where = self._where(batch.timestamp, change.table)
             if position > seen and where is not None:
-                self._add(batch.timestamp, position if position < count else _WHOLE, where, self._made(change))
+                self._add(batch.timestamp, position if position < count else _WHOLE, where, self._events_of(change))
                 is_dropped |= self._name is None and change.key is None
         if is_dropped and not self._is_everywhere and (
                 self._engine.tables.catalogs.as_of(0).database(self._database) is None):
@@ -183,7 +183,7 @@ class ChangeStream:
                 "ns": {"db": where[0], "coll": where[1]}, **event}
             self._events.extend((shown, token) for shown in self._run([whole]))
 
-    def _made(self, change: RowChange) -> Iterator[Document]:
+    def _events_of(self, change: RowChange) -> Iterator[Document]:
         if change.key is None:
             yield {"operationType": "drop"}
             if self._name is not None:

@@ -42,14 +42,14 @@ class Inputs:
 
     def __init__(self, schema: Schema) -> None:
         self._schema, self._entities = schema, schema.entities
-        self._made: dict[str, GraphQLInputObjectType] = {}
+        self._types_by_name: dict[str, GraphQLInputObjectType] = {}
 
     def _once(self, kind: str, entity: Entity, fields: Any, path: tuple[str, ...] = (), **more: Any
               ) -> GraphQLInputObjectType:
         name = entity.types.of(entity, kind, path)
-        if name not in self._made:
-            self._made[name] = GraphQLInputObjectType(name, fields, **more)
-        return self._made[name]
+        if name not in self._types_by_name:
+            self._types_by_name[name] = GraphQLInputObjectType(name, fields, **more)
+        return self._types_by_name[name]
 
     def where(self, entity: Entity) -> GraphQLInputObjectType:
         def fields() -> dict[str, GraphQLInputField]:

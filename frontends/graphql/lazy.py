@@ -30,16 +30,16 @@ class RootFields(dict[str, Any]):
                  collect: Callable[[Fields], None]) -> None:
         super().__init__(dict.fromkeys(owners))
         self._owners, self._make, self._mutex, self._collect = owners, make, mutex, collect
-        self._made: set[int] = set()                         # tables whose fields are built
+        self._built: set[int] = set()                        # tables whose fields are built
 
     def make(self, owner: int) -> None:
         """Builds the fields of a table, once."""
         with self._mutex:
-            if owner not in self._made:
+            if owner not in self._built:
                 fields = self._make(owner)
                 self._collect(fields)
                 self.update(fields)
-                self._made.add(owner)
+                self._built.add(owner)
 
     def get(self, name: str, default: Any = None) -> Any:
         field = super().get(name)

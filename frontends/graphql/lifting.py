@@ -99,7 +99,7 @@ class Template:
     def __init__(self, schema: Schema, shape: str, decisive: frozenset[str]) -> None:
         self._schema = schema
         lines = shape.splitlines(keepends=True)
-        self._places = {start: number for number, start in enumerate(
+        self._numbers = {start: number for number, start in enumerate(
             start for start, line in zip(accumulate(map(len, lines), initial=0), lines, strict=False)
             if line[0] in '0"' or (line[0] == "[" and len(line) > 2))}
         self.free: dict[int, tuple[str, Callable[[str], Any] | None]] = {}
@@ -173,13 +173,13 @@ class Template:
     def _with(self, replaced: Callable[[int, Any, Sequence[Any]], ValueNode | None], info: TypeInfo | None = None
               ) -> DocumentNode:
         """The document with its constants replaced: (number, node, nodes around it) -> new node, or None to keep it."""
-        places = self._places
+        numbers = self._numbers
 
         class Replacer(Visitor):
             def enter(self, node: Node, _key: Any, parent: Any, _path: Any, around: Sequence[Any]) -> Any:
-                if not isinstance(node, ValueNode) or node.loc is None or node.loc.start not in places:
+                if not isinstance(node, ValueNode) or node.loc is None or node.loc.start not in numbers:
                     return None
-                return replaced(places[node.loc.start], node, [*around, parent]) or self.SKIP
+                return replaced(numbers[node.loc.start], node, [*around, parent]) or self.SKIP
 
         visitor = Replacer()
         document: DocumentNode = visit(self._document, visitor if info is None else TypeInfoVisitor(info, visitor))
@@ -235,11 +235,11 @@ def _of_partial_indexes(schema: Schema) -> Iterator[str]:
     for entity in schema.entities.values():
         if not isinstance(entity.relation, Table):
             continue
-        places = set[tuple[int, tuple[Any, ...]]]()
+        paths = set[tuple[int, tuple[Any, ...]]]()
         for index in entity.relation.indexes:
             for part in walk(index.predicate.bound) if index.predicate is not None else ():
                 if isinstance(part, plan.Column):
-                    places.add((part.id, ()))
+                    paths.add((part.id, ()))
                 elif isinstance(part, plan.Field) and isinstance(part.document, plan.Column):
-                    places.update((part.document.id, part.path[:length + 1]) for length in range(len(part.path)))
-        yield from (name for name, item in entity.attributes.items() if (item.column, item.path) in places)
+                    paths.update((part.document.id, part.path[:length + 1]) for length in range(len(part.path)))
+        yield from (name for name, item in entity.attributes.items() if (item.column, item.path) in paths)

@@ -94,7 +94,7 @@ class TypeNames:
         # name -> (id of the entity, kind, path); None for the names of scalars
         self._owners: dict[str, Any] = dict.fromkeys(
             name + ending for name in RESERVED_TYPES | {"JSONPath"} for ending in ("", "Where", "ListWhere"))
-        self._made: dict[Any, str] = {}
+        self._names: dict[Any, str] = {}
 
     def claim(self, entity: Entity, kinds: Iterable[str]) -> None:
         """Reserves the default names of an entity's types, unless another entity has them."""
@@ -109,11 +109,11 @@ class TypeNames:
 
     def of(self, entity: Entity, kind: str, path: tuple[str, ...] = ()) -> str:
         owner = entity.relation.id, kind, path
-        if owner not in self._made:
+        if owner not in self._names:
             wanted = entity.base_type + (type_name("_".join(path)) if path else "") + kind
             names = itertools.chain([wanted], (f"{wanted}{number}" for number in itertools.count(2)))
-            self._made[owner] = next(name for name in names if self._owners.setdefault(name, owner) == owner)
-        return self._made[owner]
+            self._names[owner] = next(name for name in names if self._owners.setdefault(name, owner) == owner)
+        return self._names[owner]
 
 
 @dataclass(slots=True, eq=False)

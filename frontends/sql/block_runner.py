@@ -1,4 +1,4 @@
-"""One run of a block in PL/pgSQL: its variables, and how it runs the SQL in it."""
+"""One run of a PL/pgSQL block: its variables, and the execution of its SQL."""
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -21,12 +21,12 @@ from phantomdb.frontends.sql.parse import Statement
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.frontend import SqlSession
 
-MAX_TURNS = 1_000_000                    # of all loops in a run
+MAX_TURNS = 1_000_000                    # iterations of all loops in a run
 Run = Callable[["Runner"], None]
 
 
 class Flow(Exception):
-    """Leaves what runs: EXIT, CONTINUE and RETURN. `label`: of the loop that is meant; "": the innermost."""
+    """A jump: EXIT, CONTINUE or RETURN. `label` names the target loop; "": the innermost."""
 
     def __init__(self, label: str = "") -> None:
         super().__init__(label)
@@ -46,7 +46,7 @@ class Return(Flow):
 
 
 class Runner:
-    """`returned`: what RETURN gives; `rows`: those of RETURN NEXT and RETURN QUERY."""
+    """`returned`: the value of RETURN; `rows`: the rows of RETURN NEXT and RETURN QUERY."""
 
     def __init__(self, sql: SqlSession) -> None:
         self.sql = sql
@@ -71,13 +71,13 @@ class Runner:
         return self.sql.step(statement, values)
 
     def noted(self, result: Result) -> Result:
-        """FOUND and ROW_COUNT are those of this result."""
+        """Sets FOUND and ROW_COUNT from `result`, and returns it."""
         self.row_count = len(result) if result.has_rows else max(0, result.row_count)
         self.variables["found"] = self.row_count > 0
         return result
 
     def value(self, text: SqlText) -> Any:
-        """Of SELECT with one expression."""
+        """The value of a SELECT with one expression."""
         return self.execute(text).scalar()
 
     def value_or_record(self, text: SqlText) -> Any:
@@ -87,8 +87,8 @@ class Runner:
         return choices[value] if choices and value is not None else value
 
     def turn(self, more: int = 0) -> None:
-        """Before each turn of a loop; `more` are known to come. StatementCancelled, StatementTimeout,
-        ProgramLimitExceeded."""
+        """Called before each iteration of a loop; `more` iterations are known to follow. StatementCancelled,
+        StatementTimeout, ProgramLimitExceeded."""
         self._turns += 1
         if self._turns + more > MAX_TURNS:
             raise ProgramLimitExceeded(f"the loops of a block have at most {MAX_TURNS:,} turns")
@@ -108,7 +108,7 @@ class Runner:
                                               tuple([column.type for column in relation.columns]))
 
     def _type(self, text: str) -> Type | None:
-        """None: a record."""
+        """The type that a declaration names; None: a record."""
         path, _, mark = text.lower().partition("%")
         if text.lower() == "record" or mark == "rowtype":
             return None
@@ -116,9 +116,9 @@ class Runner:
             *schema, owner, column = [part.strip(' "') for part in path.split(".")] if "." in path else ["", path]
             if owner:
                 relation = self.sql.names().table(owner, ".".join(schema))
-                if (found := relation.column(column)) is None:
+                if (definition := relation.column(column)) is None:
                     raise UndefinedColumn(f'column "{column}" does not exist', column=column)
-                return found.type
+                return definition.type
             return self.variables.types.get(column)
         node = Statement(f"SELECT CAST(NULL AS {text})").node["SelectStmt"]["targetList"][0]["ResTarget"]["val"]
         names = self.sql.names()
@@ -130,7 +130,7 @@ class Runner:
             raise
 
     def assign(self, target: Sequence[str], value: Any, type_: Type | None = None) -> None:
-        """To a variable, or a field of a record."""
+        """Assigns to a variable, or to a field of a record."""
         name, *fields = target
         if name not in self.variables:
             raise SyntaxFailure(f'"{name}" is not a known variable')
@@ -153,9 +153,9 @@ class Runner:
         if len(targets) == 1 and len(targets[0]) == 1 and self.is_record(targets[0][0]):
             self.variables[targets[0][0]] = Record(tuple(result.names), row, tuple(result.types))
             return
-        for place, target in enumerate(targets):
-            there = place < len(row)
-            self.assign(target, row[place] if there else None, result.types[place] if there else None)
+        for position, target in enumerate(targets):
+            has_value = position < len(row)
+            self.assign(target, row[position] if has_value else None, result.types[position] if has_value else None)
 
     def is_record(self, name: str) -> bool:
         return isinstance(self.variables.get(name), Record) or (

@@ -1,4 +1,4 @@
-"""PL/pgSQL: what migrations, procedures and triggers say where one statement does not do.
+"""The statements of PL/pgSQL, the language of DO blocks, procedures and triggers.
 
     DO $$ BEGIN
         IF NOT EXISTS (SELECT FROM pg_type WHERE typname = 'mood') THEN CREATE TYPE mood AS ENUM ('ok'); END IF;
@@ -8,8 +8,8 @@
     EXCEPTION WHEN duplicate_object THEN NULL;
     END $$
 
-A block is read into a tree of small functions, each of which runs one statement of it (block_runner.py). It all happens
-in one transaction: COMMIT and ROLLBACK are refused, and so are cursors, which FOR over a query replaces.
+A block is parsed into a tree of closures, each of which runs one statement (block_runner.py). The whole block runs in
+one transaction, so COMMIT and ROLLBACK are refused. So are cursors: use FOR over a query instead.
 """
 from __future__ import annotations
 
@@ -39,12 +39,12 @@ _Target = Sequence[str]
 
 
 class BlockReader(Reader):
-    """`texts`: all SQL in the block, to be looked at before it runs."""
+    """Parses a block. `texts` collects all its SQL, so that the syntax can be checked before it runs."""
 
     def __init__(self, text: str) -> None:
         super().__init__(text)
         self.texts: list[SqlText] = []
-        self._loops: list[str] = []                          # labels of those around; "": it has none
+        self._loops: list[str] = []                          # labels of the enclosing loops; "": no label
 
     def whole(self) -> Run:
         """SyntaxFailure, FeatureNotSupported."""
@@ -71,13 +71,13 @@ class BlockReader(Reader):
         return text
 
     def _string(self) -> str:
-        """A constant."""
+        """Reads a string constant."""
         token = self.tokens[self.index]
         self.index += 1
         return self.data[token.start + 1:token.stop - 1].decode().replace("''", "'")
 
     def _targets(self) -> list[_Target]:
-        """What stands behind INTO: a, r.b"""
+        """Reads the targets after INTO: a, r.b"""
         targets = list[_Target]()
         while not targets or self.take(","):
             names = [self.name()]
@@ -157,7 +157,7 @@ class BlockReader(Reader):
         return self.data[token.start:token.stop].decode()
 
     def _assigned(self) -> SqlText:
-        """What stands behind :=, = or DEFAULT."""
+        """Reads the expression after :=, = or DEFAULT."""
         if not self.take(":", "=") and not self.take("=") and not self.take("default"):
             self.expect(":=")
         value = self._value(";")
@@ -182,7 +182,7 @@ class BlockReader(Reader):
     # ---------------------------------------------------------------- statements
 
     def statements(self, *ends: str) -> Run:
-        """Up to one of the words, which stays."""
+        """Reads statements up to one of the words `ends`, which is not consumed."""
         steps = list[Run]()
         while self.word not in ends:
             if self.index >= len(self.tokens):
@@ -236,9 +236,9 @@ class BlockReader(Reader):
             return lambda runner: _assign(runner, target, value)
 
         def assign_item(runner: Runner) -> None:
-            items, place = list(runner.variables.get(target[0]) or ()), runner.value(subscript)
-            items += [None] * (place - len(items))
-            items[place - 1] = runner.value(value)
+            items, position = list(runner.variables.get(target[0]) or ()), runner.value(subscript)
+            items += [None] * (position - len(items))
+            items[position - 1] = runner.value(value)
             runner.assign(target, items)
         return assign_item
 
@@ -246,8 +246,8 @@ class BlockReader(Reader):
         """A statement of SQL, maybe with INTO."""
         piece = self.sql()
         words = [token.word for token in piece.tokens]
-        at = next((place for place, word in enumerate(words) if word == "into" and words[0] in _WITH_INTO
-                   and words[place - 1] not in ("insert", "merge")), None)
+        at = next((position for position, word in enumerate(words) if word == "into" and words[0] in _WITH_INTO
+                   and words[position - 1] not in ("insert", "merge")), None)
         if at is None:
             text = self._text(piece)
             if words[0] in ("select", "with", "values") and text.statement.kind == "SelectStmt":
@@ -259,7 +259,7 @@ class BlockReader(Reader):
         return lambda runner: runner.assign_row(targets, runner.execute(text), is_strict)
 
     def _into(self, piece: Piece, at: int) -> tuple[list[_Target], bool, int]:
-        """(targets, STRICT, the token behind them)"""
+        """(targets, whether STRICT, the position of the next token)"""
         inner = Reader("")
         inner.data, inner.tokens, inner.index = piece.data, list(piece.tokens), at + 1
         is_strict = inner.take("strict")
@@ -331,7 +331,7 @@ class BlockReader(Reader):
             self.index += 2
             text = self._text(name, "SELECT ")
 
-            def leave_with(runner: Runner) -> None:          # a whole record among them: RETURN NEW
+            def leave_with(runner: Runner) -> None:          # a value is a whole record: RETURN NEW
                 runner.returned = runner.variables[name] if name in runner.variables else runner.value(text)
                 raise Return
             return leave_with
@@ -405,7 +405,7 @@ class BlockReader(Reader):
         return _first_true(branches)
 
     def _body(self, label: str) -> Callable[[Runner], bool]:
-        """Of a loop, behind LOOP: a function that runs it once and says whether to go on."""
+        """Reads a loop's body after LOOP. Returns a function that runs it once and tells whether to continue."""
         self._loops.append(label)
         body = self.statements("end")
         self._loops.pop()
@@ -582,7 +582,7 @@ def _ignore(_value: object) -> None:
 def _assign(runner: Runner, target: _Target, text: SqlText) -> None:
     if len(target) == 1 and runner.is_record(target[0]):
         names = text.statement.text.removeprefix("SELECT ").strip().lower()
-        if isinstance(value := runner.variables.get(names), Record):                     # a record from another
+        if isinstance(value := runner.variables.get(names), Record):                 # one record is assigned to another
             runner.variables[target[0]] = copy(value)
             return
         raise DatatypeMismatch(f'the record "{target[0]}" is assigned by SELECT ... INTO')
@@ -591,7 +591,7 @@ def _assign(runner: Runner, target: _Target, text: SqlText) -> None:
 
 
 def _dynamic(runner: Runner, text: SqlText, values: Sequence[SqlText]) -> Any:
-    """What EXECUTE gives. DatatypeMismatch: its text is NULL."""
+    """The result of EXECUTE. DatatypeMismatch: its text is NULL."""
     query = runner.value(text)
     if query is None:
         raise DatatypeMismatch("query string argument of EXECUTE is null")
@@ -636,7 +636,7 @@ def _raise_again(runner: Runner) -> None:
 
 
 def _guarded(runner: Runner, body: Run, handlers: Sequence[tuple[set[str], Run]]) -> None:
-    """What the body did before its error is undone."""
+    """Runs a body with exception handlers. An error undoes what the body has done."""
     session = runner.sql.session
     runner.depth += 1
     name = f"block {runner.depth}"

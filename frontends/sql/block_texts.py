@@ -2,8 +2,8 @@
 
     INSERT INTO log (id, note) VALUES (NEW.id, note)      INSERT INTO log (id, note) VALUES ($1, $2)
 
-The parser says where a variable may stand: a ColumnRef is one, the name of a table or of a column that is written is
-not. Where a variable has the name of a column, the variable is meant; the column is said with its table.
+The parse tree tells where a variable may occur: as a ColumnRef, but not as the name of a table or of a target column.
+If a variable and a column have the same name, the variable wins; qualify the column with its table.
 """
 from __future__ import annotations
 
@@ -38,8 +38,8 @@ class NullRecord(Record):
 
 
 class Variables(dict[str, Any]):
-    """Values by name. `types`: as declared, None for a record or one whose type nobody knows; `labels`: names of the
-    routine and its blocks, which may stand before that of a variable."""
+    """Values by name. `types`: the declared types; None for a record or an unknown type. `labels`: the names of the
+    routine and its blocks, which may qualify a variable's name."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -48,8 +48,8 @@ class Variables(dict[str, Any]):
 
 
 class _Reference(NamedTuple):
-    """Where a variable may be named. `parent`: the kind of the node around it; `function`: of a call that has nothing
-    but a whole row."""
+    """A possible reference to a variable. `parent`: the kind of the node around it. `function`: set for a call whose
+    only argument is a whole row."""
 
     start: int
     stop: int
@@ -59,14 +59,14 @@ class _Reference(NamedTuple):
 
 
 class SqlText:
-    """A piece of a block, with words around it: SELECT before an expression."""
+    """A piece of a block, completed to a statement: an expression gets SELECT before it."""
 
     def __init__(self, piece: str | Piece, before: str = "", behind: str = "") -> None:
         text = piece if isinstance(piece, str) else piece.text()
         self.statement = Statement(f"{before}{text}{behind}")
 
     def require_syntax(self) -> None:
-        """SyntaxFailure, without a position: that would be one in the piece."""
+        """Raises SyntaxFailure without a position, which would refer to the piece and not to the block."""
         try:
             self.statement.require_syntax()
         except QueryError as error:
@@ -89,7 +89,7 @@ class SqlText:
             elif kind == "A_Indirection" and "ColumnRef" in node["arg"]:
                 array = node["arg"]["ColumnRef"]
                 index = node["indirection"][0].get("A_Indices", {}).get("uidx", {}).get("A_Const", {}).get("ival")
-                if index is not None and names_of(array["fields"]) == ["tg_argv"]:           # from 0, unlike others
+                if index is not None and names_of(array["fields"]) == ["tg_argv"]:  # counts from 0, unlike other arrays
                     start, _ = self._span(array, 1)
                     stop = next(token[2] for token in self.statement.tokens if token[0] == "]" and token[1] > start)
                     references.append(_Reference(start, stop, (f"tg_argv[{index.get('ival', 0)}]",)))
@@ -104,7 +104,7 @@ class SqlText:
                       key=lambda item: (item.start, -item.stop))
 
     def _span(self, node: Node, name_count: int) -> tuple[int, int]:
-        """Of a dotted name of so many parts, or with 0 of a call."""
+        """The span of a dotted name with `name_count` parts; with 0, that of a call."""
         tokens, start = self.statement.tokens, node.get("location", 0)
         first = next(index for index, token in enumerate(tokens) if token[1] == start)
         last = first + 2 * name_count - 2
@@ -159,7 +159,7 @@ class SqlText:
 
 
 def _walk(part: Any, parent: str) -> Iterator[tuple[str, Node, str]]:
-    """(kind, what it holds, kind of the node around it) of all nodes."""
+    """(kind, content, kind of the parent) for all nodes."""
     if isinstance(part, list):
         for item in part:
             yield from _walk(item, parent)

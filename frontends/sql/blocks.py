@@ -1,6 +1,6 @@
 """The text of a block in PL/pgSQL, token by token.
 
-    Reader    goes through it
+    Reader    reads the tokens
     Piece     a part of it that is SQL
 """
 from __future__ import annotations
@@ -43,7 +43,7 @@ class Reader:
         return self.tokens[self.index].word if self.index < len(self.tokens) else ""
 
     def take(self, *words: str) -> bool:
-        """Goes on behind the words, if they come next."""
+        """Consumes the words if they come next."""
         next_words = [token.word for token in self.tokens[self.index:self.index + len(words)]]
         if next_words != list(words):
             return False
@@ -63,7 +63,7 @@ class Reader:
         return token.word or self.data[token.start + 1:token.stop - 1].decode().replace('""', '"')
 
     def until(self, *ends: str) -> Piece:
-        """What stands before one of the words, outside of parentheses and CASE."""
+        """Reads up to one of the words, outside of parentheses and CASE."""
         first, depth = self.index, 0
         while self.index < len(self.tokens):
             word = self.word
@@ -76,7 +76,7 @@ class Reader:
         return Piece(self.data, self.tokens[first:self.index])
 
     def sql(self) -> Piece:
-        """A statement of SQL, with its semicolon behind it."""
+        """Reads a SQL statement and its semicolon."""
         piece = self.until(";")
         self.expect(";")
         return piece

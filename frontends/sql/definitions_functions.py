@@ -74,7 +74,7 @@ def bind_create_function(work: Work, node: Node) -> None:
 
 
 def _as_query(text: str, result: Type, is_set: bool) -> str:
-    """The query that a block in PL/pgSQL computes its result by; "": it does more."""
+    """The query that computes the result of a PL/pgSQL block; "": the block does more than one query can."""
     with suppress(FeatureNotSupported, SyntaxFailure):
         query = as_query(text, result, is_set)
         body_of(query)
@@ -83,7 +83,8 @@ def _as_query(text: str, result: Type, is_set: bool) -> str:
 
 
 def _can_be_query(work: Work, function: Function) -> bool:
-    """Not so: it calls itself, say, or has variables whose type is a table's."""
+    """Whether the function can run as a query. It cannot if it calls itself, or has variables of a table's type, for
+    example."""
     try:
         check_body(work.queries, function)
     except QueryError:

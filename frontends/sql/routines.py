@@ -36,13 +36,13 @@ _read = lru_cache(maxsize=1024)(lambda text: BlockReader(text).whole())
 
 
 def _run(runner: Runner, block: Run) -> bool:
-    """Whether it has come to a RETURN."""
+    """Runs a block; returns whether it reached a RETURN."""
     try:
         block(runner)
     except Return:
         return True
     except QueryError as error:
-        error.position = None                                # a place in a statement of the block
+        error.position = None                                # it points into a statement of the block
         raise
     finally:
         runner.close()
@@ -61,15 +61,15 @@ def _converted(value: Any, type_: Type) -> Any:
 # -------------------------------------------------------------------- functions and procedures
 
 def call(sql: SqlSession, function: Function, arguments: Sequence[Any]) -> Any:
-    """What a function returns; of one that gives rows, a list of them; of a procedure, its row of OUT and INOUT.
-    NoReturn, DatatypeMismatch, and errors of the statements in it."""
+    """The result of a function (a list of rows if it returns a set), or a procedure's row of OUT and INOUT values.
+    NoReturn, DatatypeMismatch, and the errors of its statements."""
     if function.is_strict and None in arguments:
         return [] if function.is_set else None
     runner = Runner(sql)
     variables = runner.variables
     variables.labels.add(function.name)
-    for place, (parameter, value) in enumerate(zip(function.parameters, arguments, strict=True), 1):
-        for name in filter(None, (parameter.name, f"${place}")):
+    for position, (parameter, value) in enumerate(zip(function.parameters, arguments, strict=True), 1):
+        for name in filter(None, (parameter.name, f"${position}")):
             variables[name], variables.types[name] = value, parameter.type
     outputs = function.columns if function.has_outputs else ()
     for name, type_ in outputs:
@@ -100,7 +100,7 @@ def call(sql: SqlSession, function: Function, arguments: Sequence[Any]) -> Any:
 
 
 def call_by_id(sql: SqlSession, function: int, arguments: Sequence[Any]) -> Any:
-    """call(), of a function by its id."""
+    """Like call(), with the function's id."""
     item = sql.session.catalog.get(function)
     assert isinstance(item, Function)
     return call(sql, item, arguments)
@@ -150,7 +150,7 @@ def fire(sql: SqlSession, table: Table, trigger: Trigger, operation: str,
             "tg_level": "STATEMENT" if trigger.for_statement else "ROW", "tg_relid": table.id,
             "tg_table_name": table.name, "tg_relname": table.name, "tg_table_schema": getattr(schema, "name", ""),
             "tg_nargs": len(trigger.arguments), "tg_argv": list(trigger.arguments),
-            **{f"tg_argv[{place}]": value for place, value in enumerate(trigger.arguments)}}.items():
+            **{f"tg_argv[{position}]": value for position, value in enumerate(trigger.arguments)}}.items():
         variables[name], variables.types[name] = value, TEXT if isinstance(value, str) else None
     if not _run(runner, _read(function.text)):
         raise NoReturn("control reached end of trigger procedure without RETURN")

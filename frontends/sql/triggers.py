@@ -5,9 +5,9 @@
         RETURN NEW;
     END $$
 
-The function becomes a list of steps, each an expression over the new and the old row. The table keeps them, and
-whatever writes a row runs them: that costs little. The block of any other function runs for each row (routines.py).
-Both work for SQL, documents and GraphQL.
+Such a function becomes a list of steps, each an expression over the new and the old row. They are stored with the
+table, and every write of a row runs them at little cost. Any other function runs as a block for each row (routines.py).
+Both kinds apply to SQL, documents and GraphQL.
 """
 from __future__ import annotations
 
@@ -139,7 +139,7 @@ def _checked(bound: plan.Expression) -> plan.Expression:
 
 
 def with_function(queries: QueryBinder, table: Table, function: Function, trigger: Trigger) -> Trigger:
-    """The trigger with what its function does now."""
+    """The trigger, updated to the current definition of its function."""
     steps = tuple[TriggerStep, ...]()
     is_block = trigger.is_after or trigger.on_delete or trigger.for_statement or bool(trigger.columns)
     if not is_block:

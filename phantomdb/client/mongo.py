@@ -3,8 +3,8 @@
     client = phantomdb.MongoClient("shop")                     a folder, as connect() takes it; or phantomdb://...
     client.shop.item.insert_one({"name": "cup"})
 
-They are PyMongo's own classes: the server of the folder speaks MongoDB's protocol, too (frontends/document/wire). The
-address is all that is made here, and a new server when the old one was killed.
+They are PyMongo's own classes, since the folder's server also speaks MongoDB's protocol (frontends/document/wire). This
+module works out the address, and starts a new server if the old one was killed.
 """
 from __future__ import annotations
 
@@ -26,15 +26,15 @@ from phantomdb.client.servers import PORT, mistaken, split_url
 from phantomdb.core.errors import PhantomError
 
 Target = str | os.PathLike[str]
-DATABASE = "main"                        # the default, as of connect()
+DATABASE = "main"                        # the default, as in connect()
 
 
 class _FolderServer(ServerHeartbeatListener):
-    """Hears of it when the server of a folder does not answer, and starts another."""
+    """Starts a new server for a folder when PyMongo's heartbeat fails."""
 
     def __init__(self, folder: str) -> None:
         self._folder = folder
-        self._mutex = threading.Lock()                       # held while one is started
+        self._mutex = threading.Lock()                       # held while a server starts
         self._handle: int | None = None
         self.address = server_of(folder)                     # of its socket
         if len(os.fsencode(self.address)) > PATH_BYTES_MAX:  # longer than the name of a socket may be
@@ -64,32 +64,33 @@ class _FolderServer(ServerHeartbeatListener):
                 self._mutex.release()
 
 
-def _arguments(target: Target | Sequence[Target] | None, port: int | None, given: dict[str, Any]) -> dict[str, Any]:
-    """What PyMongo's client takes. ConfigurationError; for a folder, DatabaseLocked and other errors of opening it."""
+def _arguments(target: Target | Sequence[Target] | None, port: int | None, options: dict[str, Any]) -> dict[str, Any]:
+    """The arguments for PyMongo's client. ConfigurationError; for a folder, also DatabaseLocked and other open
+    errors."""
     if isinstance(target, Sequence) and not isinstance(target, str) and len(target) == 1:
-        target, = target                                     # as mappers give it
+        target, = target                                     # object mappers pass a list
     if not isinstance(target, str | os.PathLike) or not os.fspath(target):
         raise ConfigurationError("the folder of a database is expected, or phantomdb://[KEY@]host[:port][/database]")
     text = os.fspath(target)
-    given.setdefault("directConnection", True)
+    options.setdefault("directConnection", True)
     if mistake := mistaken(text):
         raise ConfigurationError(mistake)
     if "://" not in text:
         server = _FolderServer(os.path.abspath(text))
-        listeners = [*(given.pop("event_listeners", None) or ()), server]
-        return {**given, "host": f"mongodb://{quote(server.address, safe='')}/{DATABASE}", "event_listeners": listeners}
+        options["event_listeners"] = [*(options.get("event_listeners") or ()), server]
+        return {**options, "host": f"mongodb://{quote(server.address, safe='')}/{DATABASE}"}
     parts = split_url(text)
     if parts.scheme != "phantomdb" or not parts.hostname:
-        raise ConfigurationError(f"{text} is no address of PhantomDB: phantomdb://[KEY@]host[:port][/database], or a "
+        raise ConfigurationError(f"{text} is not a PhantomDB address: phantomdb://[KEY@]host[:port][/database], or a "
                                  "folder; for a MongoDB server, use pymongo.MongoClient")
     if "," in parts.netloc or "server" in parse_qs(parts.query):
         raise ConfigurationError("PyMongo's clients talk to one server, and encrypt by TLS: phantomdb serve "
                                  "--certificate, and tls=true&tlsCAFile=... here in place of server=...")
     if parts.username:
-        given |= {"username": "key", "password": unquote(parts.username), "authMechanism": "PLAIN"}
+        options |= {"username": "key", "password": unquote(parts.username), "authMechanism": "PLAIN"}
     host = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
     rest = (parts.path.strip("/") or DATABASE) + (f"?{parts.query}" if parts.query else "")
-    return {**given, "host": f"mongodb://{host}:{parts.port or port or PORT}/{rest}"}
+    return {**options, "host": f"mongodb://{host}:{parts.port or port or PORT}/{rest}"}
 
 
 class MongoClient(pymongo.MongoClient[dict[str, Any]]):

@@ -21,20 +21,20 @@ from pymongo.monitoring import CommandListener
 if TYPE_CHECKING:
     from pymongo import MongoClient
 
-_HEAD = struct.Struct("<4iiB")           # length, number, of the question, kind; flags; section
+_HEAD = struct.Struct("<4iiB")           # length, number, request number, kind; flags; section
 _MESSAGE = 2013                          # the kind OP_MSG
-_DOCUMENTS = {"cursor": {"firstBatch": 1}}                   # what codec options are for in an answer
+_DOCUMENTS = {"cursor": {"firstBatch": 1}}                   # the part of an answer that codec options apply to
 _commands = logging.getLogger("pymongo.command")
 
 
 class Reads:
-    """Of one client."""
+    """The fast path of find_one() for one client."""
 
     def __init__(self, client: MongoClient[Any]) -> None:
         options = client.options
         self._client, self._numbers = client, itertools.count(1)
         self._address, = client.topology_description.server_descriptions()
-        # Other clients want more of each call: to hear of it, to encrypt it, that it ends in time or is not repeated.
+        # Clients with listeners, encryption, timeouts or without retries need PyMongo's own path.
         self._are_plain = (
             options.retry_reads and options.timeout is None and options.auto_encryption_opts is None
             and options.pool_options.socket_timeout is None
@@ -43,7 +43,7 @@ class Reads:
 
     def first(self, collection: Collection, filter_: dict[str, Any], projection: dict[str, Any] | None
               ) -> list[Any] | None:
-        """The first document, if there is one; None: PyMongo has to be asked."""
+        """A list with the first document, or an empty one; None: use PyMongo's own path."""
         if not self._are_plain or collection.read_concern.level or collection.read_preference.mode or (
                 _csot.get_timeout() is not None or _commands.isEnabledFor(logging.DEBUG)):
             return None
@@ -62,13 +62,13 @@ class Reads:
                 reply = connection.receive_message(number)
             answer, = reply.unpack_response(None, options, _DOCUMENTS)
             documents: list[Any] = answer["cursor"]["firstBatch"]
-        except Exception:                                    # noqa: BLE001 - PyMongo meets it again, and tells of it
+        except Exception:                                    # noqa: BLE001 - PyMongo's own path raises it again
             return None
         return documents
 
 
 class Collection(PymongoCollection[Any]):
-    """PyMongo's, with Reads."""
+    """PyMongo's collection, with the fast find_one()."""
 
     def find_one(self, filter: Any = None, projection: Any = None, *args: Any, **kwargs: Any) -> Any:    # noqa: A002
         if type(filter) is dict and not args and not kwargs and (
@@ -87,7 +87,7 @@ class Collection(PymongoCollection[Any]):
 
 
 class Database(PymongoDatabase[Any]):
-    """PyMongo's, whose collections have Reads."""
+    """PyMongo's database, whose collections have the fast find_one()."""
 
     def with_options(self, *args: Any, **kwargs: Any) -> Database:
         return quick_database(super().with_options(*args, **kwargs))

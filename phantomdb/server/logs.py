@@ -81,7 +81,7 @@ class JsonLines(logging.Formatter):
                 "event": record.getMessage().partition("\n")[0],            # asyncio's further lines may quote data
                 **getattr(record, "facts", {})}
         if record.exc_info and record.exc_info[0] is not None:
-            line |= {"error": record.exc_info[0].__name__, "at": places(record.exc_info[2])}
+            line |= {"error": record.exc_info[0].__name__, "at": locations(record.exc_info[2])}
         return msgspec.json.encode(line).decode()
 
 
@@ -99,7 +99,7 @@ class PlainLines(JsonLines):
         return f"{time.strftime('%H:%M:%S')} {'' if level == 'info' else f'{level}: '}{event}{facts}"
 
 
-def places(traceback: TracebackType | None) -> list[str]:
+def locations(traceback: TracebackType | None) -> list[str]:
     lines = []
     while traceback is not None:
         lines.append(f"{traceback.tb_frame.f_code.co_filename}:{traceback.tb_lineno}")

@@ -93,7 +93,7 @@ def test_addresses_are_no_folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     for target in ("localhost:8643", "phantomdb://localhost:8643", "sqlite:///shop"):
         with pytest.raises(phantomdb.errors.InvalidArgument, match=r"phantomdb.connect\(\) takes the address"):
             phantomdb.open(target)
-    for target, words in (("", "a folder is expected"), ("~/shop", "only shells know")):
+    for target, words in (("", "a folder is expected"), ("~/shop", "only a shell expands")):
         with pytest.raises(phantomdb.errors.InvalidArgument, match=words):
             phantomdb.open(target)
     with phantomdb.open("own"), pytest.raises(phantomdb.errors.DatabaseLocked, match="^this program .* has opened"):

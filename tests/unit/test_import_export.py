@@ -155,7 +155,7 @@ def test_a_database_of_sqlite(command: Command, tmp_path: Path) -> None:
         (1, "O'Brien", 1.5, "01234", datetime.datetime(2024, 1, 31, 10), b"\x00\xff"),
         (9007199254740993, None, None, "10115", None, None)]
     assert command("import", tmp_path / "old.db", "--table", "one") == 1
-    assert "say --sheet Item or --sheet sale" in command.errors
+    assert "use --sheet Item or --sheet sale" in command.errors
     assert command("import", tmp_path / "old.db", "--table", "one", "--sheet", "sale") == 0
 
 
@@ -351,11 +351,11 @@ def test_a_table_that_is_there_is_not_touched_by_accident(command: Command, tmp_
     assert command("import", file) == 0
     for mode in ([], ["--create"]):
         assert command("import", file, *mode) == 1
-        assert "table t is there already: say --append to add to it, or --replace" in command.errors
+        assert "table t already exists: use --append to add to it, or --replace" in command.errors
     assert command("import", file, "--append") == 0 and command.sql("SELECT count(*) FROM t") == [(2,)]
     assert command("import", file, "--replace") == 0 and command.sql("SELECT count(*) FROM t") == [(1,)]
     assert command("import", file, "--append", "--replace") == 1
-    assert command("import", file, "--append", "--table", "none") == 1 and "say --create" in command.errors
+    assert command("import", file, "--append", "--table", "none") == 1 and "use --create" in command.errors
 
 
 def test_a_missing_file_makes_no_database(command: Command, tmp_path: Path) -> None:
@@ -390,7 +390,7 @@ def test_a_new_table_goes_again(command: Command, tmp_path: Path) -> None:
     assert command.sql("SELECT * FROM pg_catalog.pg_tables WHERE schemaname = 'public'") == []
     write(file, "a,b\n1,2\n1,3,4\n")
     assert command("import", file) == 1
-    assert "Mend the file" in command.errors
+    assert "Fix the file" in command.errors
 
 
 @pytest.mark.parametrize("rows", [1, 2, 100])

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core.query.errors import OutOfQueryMemory
-from phantomdb.core.query.workspace import PARTS, Aside, Workspace
+from phantomdb.core.query.workspace import PARTS, SpillPartitions, Workspace
 
 ITEMS = st.lists(st.tuples(st.integers(0, 3), st.binary(max_size=9)))
 
@@ -33,12 +33,12 @@ def test_sorted_as_by_python(items: list[tuple[int, bytes]], memory_bytes: int, 
 
 
 @given(st.lists(st.tuples(st.integers(0, 40), st.binary(max_size=90_000)), max_size=20))
-def test_what_is_put_aside_comes_back_in_parts(rows: list[tuple[int, bytes]]) -> None:
-    aside = Aside(Workspace(0))
+def test_spilled_rows_come_back_in_parts(rows: list[tuple[int, bytes]]) -> None:
+    spilled = SpillPartitions(Workspace(0))
     for number, row in rows:
-        aside.add(number, row)
+        spilled.add(number, row)
     parts = [[row for number, row in rows if number % PARTS == part] for part in range(PARTS)]
-    assert [list(part) for part in aside.parts()] == [part for part in parts if part]
+    assert [list(part) for part in spilled.parts()] == [part for part in parts if part]
 
 
 def test_files_are_bounded_and_leave_nothing(tmp_path: Path) -> None:

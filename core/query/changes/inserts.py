@@ -171,15 +171,16 @@ class InsertCompiler(Compiler):
         if not clause.assignments:                           # a conflict with any other unique key is an error
             return lambda core, row, stored_rows: None if existing(core, row) else GIVE_UP
         width = len(layout.table.columns)
-        places = {item.column.id: layout.positions[item.stored] for item in clause.existing if item.stored > 0}
-        places |= {item.column.id: width + layout.positions[item.stored] for item in clause.proposed if item.stored > 0}
-        condition = None if clause.condition is None else self._beside(clause.condition, places, width)
+        positions = {item.column.id: layout.positions[item.stored] for item in clause.existing if item.stored > 0}
+        positions |= {item.column.id: width + layout.positions[item.stored]
+                      for item in clause.proposed if item.stored > 0}
+        condition = None if clause.condition is None else self._beside(clause.condition, positions, width)
         parts = []
         for assignment in clause.assignments:
             parts.append((layout.positions[assignment.target],
-                          self._beside(self.assigned(assignment), places, width)))
-        stored_places = {column.id: position for position, column in enumerate(layout.table.columns)}
-        checks = tuple([compile_expression(check.condition.bound, stored_places, CONTEXT)
+                          self._beside(self.assigned(assignment), positions, width)))
+        stored_positions = {column.id: position for position, column in enumerate(layout.table.columns)}
+        checks = tuple([compile_expression(check.condition.bound, stored_positions, CONTEXT)
                         for check in layout.table.checks])
         update, row_key_of, accepts = self.writer.update, layout.row_key, self.writer.accepts
         complete = None if layout.collection is None else layout.collection.completed
@@ -207,9 +208,9 @@ class InsertCompiler(Compiler):
 
         return resolve
 
-    def _beside(self, expression: plan.Expression, places: dict[int, int], width: int) -> RowExpression:
+    def _beside(self, expression: plan.Expression, positions: dict[int, int], width: int) -> RowExpression:
         """The expression over the existing row followed by the proposed one, which also has the parameters."""
-        positions = dict(places)
+        extended = dict(positions)
 
         def as_column(part: Any, _inside: bool) -> Any:
             if isinstance(part, plan.Subquery):
@@ -217,14 +218,14 @@ class InsertCompiler(Compiler):
             if not isinstance(part, plan.Parameter):
                 return None
             column = plan.extra_column(part.type)
-            positions[column.id] = width + self.position(part)
+            extended[column.id] = width + self.position(part)
             return column
 
         moved = substitute(expression, as_column)
-        if not references(moved) <= positions.keys():
+        if not references(moved) <= extended.keys():
             raise NotPlain
         self.computed.append(moved)
-        return compile_expression(moved, positions, CONTEXT)
+        return compile_expression(moved, extended, CONTEXT)
 
     def _finder(self, number: int | None) -> Callable[[TransactionCore, Row], list[Row]]:
         """(transaction, proposed row) -> the row with the same unique key, followed by its row key."""

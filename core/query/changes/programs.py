@@ -103,16 +103,16 @@ def compiled_cell(expression: plan.Expression, columns: Mapping[int, int] = Mapp
         return Constant(expression.value)
     if isinstance(expression, plan.Parameter):
         return ColumnValue(len(columns) + expression.index)
-    places = dict(columns)
+    positions = dict(columns)
 
     def as_column(part: Any, _inside: bool) -> Any:
         if not isinstance(part, plan.Parameter):
             return None
         column = plan.extra_column(part.type)
-        places[column.id] = len(columns) + part.index
+        positions[column.id] = len(columns) + part.index
         return column
 
-    return compile_expression(substitute(expression, as_column), places, CONTEXT)
+    return compile_expression(substitute(expression, as_column), positions, CONTEXT)
 
 
 def _first_of_each(rows: list[Row], key: int) -> list[Row]:
@@ -136,7 +136,7 @@ class Compiler:
         self.writer = self.layout.writer
         self.source: plan.Node = statement.source
         self.items: list[plan.Item] = []
-        self.places: list[int] = []                          # positions of the new values in the stored row
+        self.positions: list[int] = []                       # of the new values in the stored row
         self.stored: dict[int, plan.Expression] = {}
         self.record: plan.Column | None = None
         self.fences = {statement.table}
@@ -158,7 +158,7 @@ class Compiler:
     def of_row(self, expression: plan.Expression, meanings: dict[int, plan.Expression]) -> RowExpression:
         """The expression compiled over the query's rows. `meanings` defines those of its columns that the source does
         not have."""
-        places: dict[int, int] = {}
+        positions: dict[int, int] = {}
 
         def as_column(part: Any, _inside: bool) -> Any:
             if isinstance(part, plan.Subquery):
@@ -167,12 +167,12 @@ class Compiler:
                 return None
             meaning = meanings.get(part.id, part) if isinstance(part, plan.Column) else part
             column = plan.extra_column(part.type)
-            places[column.id] = self.position(meaning)
+            positions[column.id] = self.position(meaning)
             return column
 
         moved = substitute(expression, as_column)
         self.computed.append(moved)
-        return compile_expression(moved, places, CONTEXT)
+        return compile_expression(moved, positions, CONTEXT)
 
     def tests(self, changed: Iterable[int] | None = None) -> tuple[RowExpression, ...]:
         """The CHECKs on the new row; with `changed`, only those that read one of these columns."""
@@ -256,20 +256,20 @@ class Compiler:
         if layout.collection is not None:                    # the rules for documents need the whole document
             values = {column.id: values.get(column.id) or self.stored[column.id] for column in table.columns}
         self.set_values(values)
-        places = self.places
+        positions = self.positions
         self.key_and_record(statement.key)
         tests = self.tests(changed)
         returned = self.returned(statement.returning)
-        update = RowUpdate(self.writer, places, tests, self.parents(changed))
+        update = RowUpdate(self.writer, positions, tests, self.parents(changed))
         if layout.collection is None:
-            return self.program(len(places), update, returned)
+            return self.program(len(positions), update, returned)
         complete = layout.collection.completed
 
         def write(core: TransactionCore, rows: list[Row], is_raw: bool) -> int | None:
             rows[:] = [(*complete(row[0], row[1]), *row[2:]) for row in rows]
             return update(core, rows, is_raw)
 
-        return self.program(len(places), write, returned)
+        return self.program(len(positions), write, returned)
 
     def delete(self, statement: plan.Delete) -> ChangeProgram:
         if self.catalog.referencing(statement.table) or any(
@@ -316,7 +316,7 @@ class Compiler:
         self.items = [plan.Item(plan.extra_column(expression.type), expression)
                       for expression in values.values()]
         self.stored |= {number: item.column for number, item in zip(values, self.items, strict=True)}
-        self.places = [self.layout.positions[number] for number in values]
+        self.positions = [self.layout.positions[number] for number in values]
 
 
 def _is_scan(node: plan.Node) -> bool:

@@ -152,8 +152,8 @@ class _Change:
     def _written_rows(self, node: plan.Values, columns: Sequence[plan.Column],
                       parameters: Sequence[Sequence[Any]] | None) -> Iterable[Row]:
         """VALUES: evaluated row by row, DEFAULT where it says so."""
-        places = {column.id: position for position, column in enumerate(node.columns)}
-        wanted = [places[column.id] for column in columns]
+        positions = {column.id: position for position, column in enumerate(node.columns)}
+        wanted = [positions[column.id] for column in columns]
         context = self._with_subqueries()
         evaluators_of_rows = (
             [(lambda _: DEFAULT) if isinstance(row[position], plan.Default)
@@ -228,8 +228,8 @@ class _Change:
         columns = [statement.key, *(item.column for item in computed)]
         source = _source(_with_items(statement.source, computed, columns), columns)
         rows = self.executor.rows_of(source.query, self.rows, self.parameters)
-        places = {column.id: position for position, column in enumerate(columns)}
-        builders = [(clause, None if condition is None else places[condition.id],
+        positions = {column.id: position for position, column in enumerate(columns)}
+        builders = [(clause, None if condition is None else positions[condition.id],
                      self._builder(assignments, columns, from_default=clause.action is plan.MergeAction.INSERT))
                     for clause, condition, assignments in clauses]
         for row in rows:
@@ -260,14 +260,14 @@ class _Change:
     def _builder(self, assignments: Sequence[plan.Assignment], columns: Sequence[plan.Column], *, from_default: bool
                  ) -> Callable[[Row, Row | None], list[Any]]:
         """(row of the source, old row) -> values of the table's columns."""
-        places = {column.id: at for at, column in enumerate(columns)}
+        positions = {column.id: at for at, column in enumerate(columns)}
         parts: list[tuple[int, Callable[[Any], Any]]] = []
         for assignment in assignments:
             position = self.positions[assignment.target]
             if isinstance(assignment.expression, plan.Default):
                 parts.append((position, _default))
             else:
-                parts.append((position, compile_expression(assignment.expression, places, self._with_subqueries())))
+                parts.append((position, compile_expression(assignment.expression, positions, self._with_subqueries())))
         count = len(self.table.columns)
 
         def build(row: Row, old: Row | None) -> list[Any]:
@@ -282,11 +282,12 @@ class _Change:
                   ) -> Callable[[Row, Row], None]:
         if returning is None:
             return lambda stored, row: None
-        places = {item.column.id: self.positions[item.stored] for item in returning.stored if item.stored > 0}
+        positions = {item.column.id: self.positions[item.stored] for item in returning.stored if item.stored > 0}
         width = len(self.table.columns)
-        places |= {column.id: width + position for position, column in enumerate(columns)}
-        places |= {item.column.id: width + len(columns) for item in returning.stored if item.stored == plan.ROW_CHANGE}
-        items = [compile_expression(item.expression, places, self._with_subqueries()) for item in returning.items]
+        positions |= {column.id: width + position for position, column in enumerate(columns)}
+        positions |= {item.column.id: width + len(columns)
+                      for item in returning.stored if item.stored == plan.ROW_CHANGE}
+        items = [compile_expression(item.expression, positions, self._with_subqueries()) for item in returning.items]
 
         def give(stored: Row, row: Row) -> None:
             whole = (*stored, *row, self.has_changed)
@@ -301,13 +302,15 @@ class _Change:
         if not clause.assignments:
             return OnConflict(clause.index)
         width = len(self.table.columns)
-        places = {item.column.id: self.positions[item.stored] for item in clause.existing if item.stored > 0}
-        places |= {item.column.id: width + self.positions[item.stored] for item in clause.proposed if item.stored > 0}
+        positions = {item.column.id: self.positions[item.stored] for item in clause.existing if item.stored > 0}
+        positions |= {item.column.id: width + self.positions[item.stored]
+                      for item in clause.proposed if item.stored > 0}
         context = self._with_subqueries()
-        condition = None if clause.condition is None else compile_expression(clause.condition, places, context)
+        condition = None if clause.condition is None else compile_expression(clause.condition, positions, context)
         parts = [(self.positions[assignment.target],
                   _default if isinstance(assignment.expression, plan.Default)
-                  else compile_expression(assignment.expression, places, context)) for assignment in clause.assignments]
+                  else compile_expression(assignment.expression, positions, context))
+                 for assignment in clause.assignments]
 
         def update(existing: Row, proposed: Row) -> list[Any] | None:
             whole = (*existing, *proposed)

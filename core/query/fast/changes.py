@@ -156,8 +156,8 @@ def _read_by_key(query: plan.Query, preparer: Preparer) -> Callable[[Transaction
     if len(sources) < len(used):                             # the query uses columns of an inner projection
         raise NotFast
     get = preparer.layout(simple.scan.table).reader(preparer.engine, list(sources.values())).get
-    places = {number: position for position, number in enumerate(sources)}
-    expressions = tuple([compiled_cell(items[column.id], places) for column in query.columns])
+    positions = {number: position for position, number in enumerate(sources)}
+    expressions = tuple([compiled_cell(items[column.id], positions) for column in query.columns])
     if len(keys) == 1 and keys[0].convert is None and (index := keys[0].index) is not None:          # the usual case
         def read(core: TransactionCore, parameters: Parameters) -> list[Row]:
             rows: list[Row] = get(core, (parameters[index],))

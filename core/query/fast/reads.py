@@ -70,9 +70,9 @@ class ReadPreparer(Preparer):
         other = self.layout(second.scan.table).reader(
             self.engine, [self.source(second.sources[number]) for number in theirs])
         width = len(ours) + len(links)
-        places = [ours.index(column.id) if column.id in first.sources else width + theirs.index(column.id)
-                  for column in wanted]
-        read = partial(reader.pair, other, tuple(range(len(ours), width)), tuple(places))
+        positions = [ours.index(column.id) if column.id in first.sources else width + theirs.index(column.id)
+                     for column in wanted]
+        read = partial(reader.pair, other, tuple(range(len(ours), width)), tuple(positions))
         return FastRead(self.catalog, self.tag, are_exact(key), query, read_by_key(read, key))
 
 

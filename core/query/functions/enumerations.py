@@ -31,8 +31,8 @@ def _rank(types: Sequence[Type], label: str) -> int:
 def _rank_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     if types[0].enumeration is None:
         return None
-    places = " ".join(f"WHEN {_sql(label)} THEN {rank}" for rank, label in enumerate(_labels(types), 1))
-    return f"(CASE {arguments[0]} {places} END)" if places else "CAST(NULL AS INTEGER)"
+    branches = " ".join(f"WHEN {_sql(label)} THEN {rank}" for rank, label in enumerate(_labels(types), 1))
+    return f"(CASE {arguments[0]} {branches} END)" if branches else "CAST(NULL AS INTEGER)"
 
 
 def _range(types: Sequence[Type], first: str | None, last: str | None = None) -> list[str]:

@@ -1,5 +1,4 @@
-"""Calls of the database's own functions that run statements: their blocks are in PL/pgSQL, for which the session has a
-frontend.
+"""Calls of user-defined functions that run statements. The session's SQL frontend interprets their PL/pgSQL blocks.
 
     call routine(function, may_write, NULL of its type, argument, ...)             a value
     routine rows(function, may_write, NULL of the type of a row, argument, ...)    rows
@@ -25,9 +24,9 @@ _ARGUMENTS = BIGINT, BOOL, Like.ANY, Like.ANY
 register(Overload("call routine", FunctionKind.SCALAR, _ARGUMENTS, lambda types: types[2], _call, is_variadic=True,
                   is_strict=False, volatility=Volatility.VOLATILE,
                   summary="the value of a function in PL/pgSQL that runs statements"))
-# not VOLATILE: it is computed where it stands, once for each row around it
+# not VOLATILE: it is evaluated in place, once for each outer row
 register(Overload("routine rows", FunctionKind.TABLE, _ARGUMENTS, lambda types: types[2].parts[0], _call,
                   is_variadic=True, is_strict=False, volatility=Volatility.STABLE,
-                  columns_of=lambda types: tuple([(f"column{place}", part)
-                                                  for place, part in enumerate(types[2].parts, 1)]),
+                  columns_of=lambda types: tuple([(f"column{number}", part)
+                                                  for number, part in enumerate(types[2].parts, 1)]),
                   summary="the rows of a function in PL/pgSQL that runs statements"))

@@ -81,12 +81,12 @@ def _by_branches(whole: _Scan, either: plan.Expression, other: PhysicalNode,
         return None
 
     def make(assembly: Assembly) -> Operator:
-        inputs, places = [], []
+        inputs, slots = [], []
         for part in parts:
             inputs.append(assembly.operator(part))
-            places.append(assembly.slots_of(part.columns))
+            slots.append(assembly.slots_of(part.columns))
         base = assembly.block(parts[0].columns)
-        both = AppendRows(inputs, places, range(base, assembly.width))
+        both = AppendRows(inputs, slots, range(base, assembly.width))
         return DistinctRows(both, [(ColumnValue(assembly.width - 1), None)])
 
     return PhysicalNode("Either", make, other.columns, min(rows, other.rows), cost, parts)
@@ -243,7 +243,7 @@ class _Scan:
         direction = self._direction(access)
         cost = access.cost + access.read_rows * ROW_COST * len(access.rest)
         index = None if access.index is None else self.layout.index(access.index.id)
-        if index is not None and _entry_places(self.layout, index, self._sources()) is not None:
+        if index is not None and _entry_positions(self.layout, index, self._sources()) is not None:
             cost -= access.read_rows * 1.5
         rows = access.estimated_rows
         if self.row_count is not None and direction is not None:
@@ -267,8 +267,8 @@ class _Scan:
                 for item in self.node.columns]
 
     def _fixed_columns(self, access: Access) -> frozenset[int]:
-        places = self._fixed(access)
-        return frozenset([item.column.id for item in self.node.columns if places and key_column(item.source) in places])
+        fixed = self._fixed(access)
+        return frozenset([item.column.id for item in self.node.columns if fixed and key_column(item.source) in fixed])
 
     def _known_order(self, access: Access, is_reverse: bool) -> RowOrder:
         """The order of the rows, as far as the scan has its columns."""
@@ -284,7 +284,7 @@ class _Scan:
         access = self.access
         index = None if access.index is None else self.layout.index(access.index.id)
         text = access.describe(self.table)
-        if index is not None and _entry_places(self.layout, index, self._sources()) is not None:
+        if index is not None and _entry_positions(self.layout, index, self._sources()) is not None:
             text += ", entries alone"
         if self._direction(access):
             text += ", backwards"
@@ -333,11 +333,11 @@ class _Scan:
             operator = UniqueRead(layout.reader(engine, sources), keys.prefix, keys.codec, equal, tests, base)
         else:
             codec = None if index is None else keys.codec
-            places = None if index is None else _entry_places(layout, index, sources)
-            if index is None or places is None:
+            positions = None if index is None else _entry_positions(layout, index, sources)
+            if index is None or positions is None:
                 reader = layout.reader(engine, sources)
             else:
-                reader, codec = _entry_reader(engine, layout, index, places), None
+                reader, codec = _entry_reader(engine, layout, index, positions), None
             low, high = (
                 None if bound is None else _key_value(assembly, bound.expression, keys.types[len(equal)].is_padded, [])
                 for bound in (access.low, access.high))
@@ -391,23 +391,23 @@ def _bounds(access: Access) -> tuple[bool, bool] | tuple[()] | None:
 
 # -------------------------------------------------------------------- reading index entries alone
 
-def _entry_places(layout: TableLayout, index: IndexLayout,
+def _entry_positions(layout: TableLayout, index: IndexLayout,
                   sources: Sequence[plan.Source | None]) -> list[int | None] | None:
     """The positions of `sources` in the entries of an index, which have its columns, then the primary key; None: some
     are missing."""
     if index.index.is_unique or index.index.is_multi_key:
         return None
-    places: dict[plan.Source | None, int | None] = {None: None}
+    positions: dict[plan.Source | None, int | None] = {None: None}
     for at, part in enumerate(index.index.columns):
         if part.column is not None and not part.path and index.keys.types[at].kind in _SAME_IN_KEYS and not (
                 index.keys.types[at].is_padded):
-            places.setdefault(part.column, at)
+            positions.setdefault(part.column, at)
     if not layout.has_hidden_key:
         for at, number in enumerate(layout.table.primary_key):
-            if number not in places and layout.keys.types[at].kind in _SAME_IN_KEYS and not (
+            if number not in positions and layout.keys.types[at].kind in _SAME_IN_KEYS and not (
                     layout.keys.types[at].is_padded):
-                places[number] = len(index.index.columns) + at
-    return [places[source] for source in sources] if all(source in places for source in sources) else None
+                positions[number] = len(index.index.columns) + at
+    return [positions[source] for source in sources] if all(source in positions for source in sources) else None
 
 
 def _entry_reader(engine: Any, layout: TableLayout, index: IndexLayout, positions: Sequence[int | None]) -> RowReader:

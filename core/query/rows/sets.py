@@ -26,13 +26,13 @@ def set_operation(preparer: Preparer, node: plan.SetOperation) -> PhysicalNode:
     def make(assembly: Assembly) -> Operator:
         inputs, sources = list[Operator](), list[list[int]]()
         for physical, columns in zip(sides, (node.left_columns, node.right_columns), strict=True):
-            operator, places = assembly.operator(physical), assembly.slots_of(columns)
+            operator, slots = assembly.operator(physical), assembly.slots_of(columns)
             if not is_union:                                 # an additional slot marks the left side's rows
                 mark = assembly.new_slot()
                 operator = ComputeRows(operator, [(mark, Constant(physical is sides[0]))])
-                places.append(mark)
+                slots.append(mark)
             inputs.append(operator)
-            sources.append(places)
+            sources.append(slots)
         base = assembly.block(node.columns, 0 if is_union else 1)
         stop = base + len(sources[0])
         both = AppendRows(inputs, sources, range(base, stop))
@@ -108,11 +108,11 @@ def grouping_sets(preparer: Preparer, node: plan.Aggregate,
         for physical, of in zip(nodes, sets, strict=True):
             operator = assembly.operator(physical)
             there = {column.id for column in physical.columns}
-            places = [assembly.slots[column.id] if column.id in there else null for column in columns]
+            slots = [assembly.slots[column.id] if column.id in there else null for column in columns]
             bits = [(assembly.new_slot(), Constant(_bits(positions, of)))
                     for _, positions in node.grouping]
             inputs.append(ComputeRows(operator, bits) if bits else operator)
-            sources.append([*places, *[slot for slot, _ in bits]])
+            sources.append([*slots, *[slot for slot, _ in bits]])
         base = assembly.block(outputs)
         return AppendRows(inputs, sources, range(base, base + len(outputs)))
 

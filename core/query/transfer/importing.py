@@ -149,11 +149,11 @@ class Importer:
         if mode == "add":
             mode = "create" if table is None else "append"
         if not job.is_trial and (not mode or (mode == "create" and table is not None)):
-            raise DuplicateTable(f"table {job.name} is there already: say --append to add to it, or --replace")
+            raise DuplicateTable(f"table {job.name} already exists: use --append to add to it, or --replace")
         if mode != "create" and (job.types or job.primary_key):
             raise InvalidArgument("--type and --primary-key go with a new table")
         if mode != "create" and table is None:
-            raise UndefinedTable(f"there is no table {job.name}: say --create, and its columns are found in the file")
+            raise UndefinedTable(f"there is no table {job.name}: use --create to create it with the file's columns")
         rows, preview = 0, []
         with self.progress("importing", size) as progress:
             try:
@@ -184,13 +184,13 @@ class Importer:
             return text
         outcome = "the old rows are still there" if mode == "replace" else "nothing was imported"
         if isinstance(error, LimitExceeded):
-            return f"{text.partition('. A load')[0]}; {outcome}. Say --batch 10000 to commit in parts"
+            return f"{text.partition('. A load')[0]}; {outcome}. Use --batch 10000 to commit in parts"
         if isinstance(error, AmbiguousFile):
             return f"{text}; {outcome}"
         if isinstance(error, BadFileFormat | CharacterNotInRepertoire):
-            return f"{text}; {outcome}. Mend the file, or say how it is written (--delimiter, --quote, --encoding)"
+            return f"{text}; {outcome}. Fix the file, or specify its format (--delimiter, --quote, --encoding)"
         if isinstance(error, QueryError) and not isinstance(error, _NO_ROW_AT_FAULT):
-            return f"{text}; {outcome}. Mend it, or say --batch 10000 to import what can be, in parts"
+            return f"{text}; {outcome}. Fix it, or use --batch 10000 to import the valid rows in parts"
         return f"{text}; {outcome}"
 
     def find(self) -> Table | None:

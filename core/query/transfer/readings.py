@@ -204,7 +204,7 @@ class Decision:
         if decided is None:
             raise AmbiguousFile(
                 f'{differing.location}: "{differing.text}" in column {name} may have {one.words} or {other.words}, and '
-                f"nothing in the file decides it: say {self.option(one.option, one.value)} or "
+                f"nothing in the file decides it: use {self.option(one.option, one.value)} or "
                 f"{self.option(other.option, other.value)}")
         if not (spellings is NUMBERS and column.plain_type() is not TEXT and decided is POINT):
             against = other if decided is one else one

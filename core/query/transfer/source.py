@@ -55,7 +55,7 @@ class Form:
         for name, value, choices in (("format", self.kind, KINDS), ("decimal", self.decimal, (".", ",")),
                                      ("dates", self.dates, ("dmy", "mdy"))):
             if value is not None and value not in choices:
-                raise InvalidParameterValue(f'"{value}" is not a valid value of {name}: say {" or ".join(choices)}')
+                raise InvalidParameterValue(f'"{value}" is not a valid value of {name}: use {" or ".join(choices)}')
 
 
 def option_of_copy(name: str, value: str) -> str:
@@ -347,7 +347,7 @@ class _Sqlite(SourceFile):
         self.files, tables = sqlite_files, sqlite_files.tables_of(self.path)
         if form.sheet is None and len(tables) != 1:
             choices = " or ".join([option("sheet", name) for name in tables])
-            raise AmbiguousFile(f"the database has several tables: say {choices}" if tables else
+            raise AmbiguousFile(f"the database has several tables: use {choices}" if tables else
                                 "the database has no tables")
         if form.sheet is not None and form.sheet not in tables:
             raise BadFileFormat(f'the database has no table "{form.sheet}"; it has {", ".join(tables)}')
