@@ -13,7 +13,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.upkeep import NO_UPKEEP
 from phantomdb.core.errors import DatabaseClosed, PhantomError
-from phantomdb.core.instead import DATABASE, KEY_VALUE, lead, missing
+from phantomdb.core.instead import DATABASE, KEY_VALUE, hide, lead, missing
 from phantomdb.core.instance import KV_PREFIX, Use, use
 from phantomdb.core.storage.transactions import Isolation, run
 from phantomdb.core.options import Options
@@ -56,6 +56,7 @@ class KeyValue(Resource, KeySpace):
 
 
 lead(KeyValue, KEY_VALUE)
+hide(KeyValue, "changed_since", "check_open", "engine", "snapshot_at")
 
 
 class _Closed:
@@ -292,6 +293,9 @@ class Database(Resource):
 
     def __repr__(self) -> str:
         return f"<phantomdb.Database {self.path!r}{' closed' if self.store.is_closed else ''}>"
+
+
+hide(Database, "store")
 
 
 class _SessionCloser:

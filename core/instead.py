@@ -1,8 +1,8 @@
-"""Hints for users of other libraries: the AttributeError for a name they know says what to use instead."""
+"""The attributes that users see: hints for the names they know from other libraries, and no internals in dir()."""
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import NoReturn
+from typing import Any, NoReturn
 
 _CURSORS = ("phantomdb.dbapi.connect(database) gives a connection with cursors; sql() alone commits each statement, "
             "transaction() several")
@@ -55,10 +55,14 @@ class Elsewhere:
 
 
 def lead(cls: type, instead: Mapping[str, str]) -> None:
+    """Makes each name of `instead` an attribute of `cls` that raises with its hint."""
     for name in instead:
         setattr(cls, name, Elsewhere(name, instead))
+    hide(cls, *instead)
 
-    def names(self: object) -> list[str]:
-        return [name for name in object.__dir__(self) if name not in instead]
 
-    cls.__dir__ = names                                      # type: ignore[method-assign, assignment]
+def hide(cls: Any, *names: str) -> None:
+    """Leaves `names` out of dir() of the instances of `cls`, and so out of completion. It is for attributes that are
+    not in the manual, but that too many modules use for an underscore."""
+    listed = cls.__dir__
+    cls.__dir__ = lambda self: [name for name in listed(self) if name not in names]

@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.storage.transactions import Isolation, KeyTransaction
+from phantomdb.core.instead import hide
+from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
 
 if TYPE_CHECKING:
     from phantomdb.core.frontend_types import GraphqlResponse
@@ -92,6 +93,10 @@ class Transaction(KeyTransaction):
         joined = _Joined(self)
         session.join(joined)
         self._session, self._joined = session, joined
+
+
+hide(Transaction, "age", "core", "is_holding", "lock", "settle", "settles", "use")
+hide(TransactionKeyValue, "cover", "get_validated", "own_writes")
 
 
 class _Joined(KeyTransaction):

@@ -151,7 +151,7 @@ class Connection(Resource):
     DataError, OperationalError, IntegrityError = DataError, OperationalError, IntegrityError
     InternalError, ProgrammingError, NotSupportedError = InternalError, ProgrammingError, NotSupportedError
 
-    _history: History | None = None      # the transaction's statements, after repeat_conflicts()
+    _history: History | None = None      # the transaction's statements, after _repeat_conflicts()
     _is_collected = False                # closed by the garbage collector
 
     def __init__(self, database: Database, autocommit: bool, isolation: Isolation, name: str, *,
@@ -245,9 +245,8 @@ class Connection(Resource):
         except TRANSLATED as error:
             raise translated(error) from error
 
-    def read(self, function: Callable[[Session, RowTransaction], T]) -> T:
-        """Calls `function` the way execute() runs a query. Its arguments are internal: this is for the package's own
-        layers above connections, not for programs."""
+    def _read(self, function: Callable[[Session, RowTransaction], T]) -> T:
+        """Calls `function` the way execute() runs a query. For SQLAlchemy's reflection."""
         self._check()
         try:
             if not self._autocommit and not self._session.in_transaction:
@@ -295,7 +294,7 @@ class Connection(Resource):
         if self._history is not None:
             self._history.clear()
 
-    def repeat_conflicts(self) -> None:
+    def _repeat_conflicts(self) -> None:
         """From now on a transaction that meets a conflict is replayed automatically, provided that each of its
         statements returns what it returned before. Otherwise the conflict is raised as usual."""
         from phantomdb.dbapi_repetition import History

@@ -280,7 +280,7 @@ class PhantomDialect(ReflectingDialect):
                 if self._keeper is None:
                     self._keeper = self.loaded_dbapi.connect(**options)
         connection = super().connect(*arguments, **options)
-        connection.repeat_conflicts()
+        connection._repeat_conflicts()
         return connection
 
     @classmethod

@@ -73,8 +73,8 @@ class _Connection(AdaptedConnection):
     def execute(self, operation: str, parameters: Any = ()) -> _Cursor:
         return self.cursor().execute(operation, parameters)
 
-    def read(self, function: Callable[..., T]) -> T:
-        read: Callable[..., T] = self._connection.read
+    def _read(self, function: Callable[..., T]) -> T:
+        read: Callable[..., T] = self._connection._read
         return self.run(read, function)
 
     def commit(self) -> None:

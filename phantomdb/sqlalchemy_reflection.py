@@ -238,7 +238,7 @@ class ReflectingDialect(PGDialect):
 
     def read(self, connection: Any, function: Callable[[_Reader], T]) -> T:
         """Calls `function` as a read-only statement of the connection."""
-        result: T = connection.connection.dbapi_connection.read(
+        result: T = connection.connection.dbapi_connection._read(
             lambda session, rows: function(_Reader(session, rows)))
         return result
 

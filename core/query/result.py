@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.instead import RESULT, lead
+from phantomdb.core.instead import RESULT, hide, lead
 from phantomdb.core.values import Type
 
 if TYPE_CHECKING:
@@ -186,6 +186,7 @@ class Result:
 
 
 lead(Result, RESULT)
+hide(Result, "parts", "streams")
 
 
 def result_of(names: Sequence[str], types: Sequence[Type], rows: list[Row], tag: str = "") -> Result:

@@ -87,7 +87,7 @@ class ChangeStream:
 
     def next(self) -> Document:
         """Waits for the next event. StopIteration: the stream is closed, or the collection is gone."""
-        while (event := self.poll(None)) is None:
+        while (event := self._poll(None)) is None:
             if not self.alive:
                 raise StopIteration
         return event
@@ -100,9 +100,9 @@ class ChangeStream:
 
     def try_next(self) -> Document | None:
         """The next event, or None after max_await_time_ms."""
-        return self.poll(self._await_s)
+        return self._poll(self._await_s)
 
-    def poll(self, timeout_s: float | None) -> Document | None:
+    def _poll(self, timeout_s: float | None) -> Document | None:
         """The next event, or None after so many seconds."""
         while not self._events:
             batch = self._rows.next(timeout_s)

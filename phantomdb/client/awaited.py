@@ -165,7 +165,7 @@ async def each(subscribe: Callable[[], Any]) -> AsyncIterator[Any]:
     thread = Threads(1)                                      # it waits most of the time
     try:
         subscription = await thread.run(None, subscribe)
-        take, timeout_s = getattr(subscription, "poll", subscription.next), getattr(subscription, "timeout_s", None)
+        take, timeout_s = getattr(subscription, "_poll", subscription.next), getattr(subscription, "_timeout_s", None)
         try:
             while (item := await thread.run(lambda: _Closing(subscription), take, timeout_s)) is not None:
                 yield item

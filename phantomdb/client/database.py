@@ -22,7 +22,7 @@ from phantomdb.client.servers import Target, target_of
 from phantomdb.client.streams import RemoteSubscription, batch_of, live_update_of, row_batch_of
 from phantomdb.client.turns import Turns
 from phantomdb.client.types import type_of_wire
-from phantomdb.core.instead import DATABASE, missing
+from phantomdb.core.instead import DATABASE, hide, missing
 from phantomdb.core.errors import PhantomError, RetryableConflict, TransactionClosed
 from phantomdb.core.query.errors import FeatureNotSupported
 from phantomdb.core.query.result import Result
@@ -226,6 +226,9 @@ class RemoteTransaction(QueryMethods):
     def __del__(self) -> None:
         if getattr(self, "_own", None) is not None:
             self._own.close()                                # type: ignore[union-attr] # the server rolls it back
+
+
+hide(RemoteTransaction, "age")
 
 
 class RemoteDatabase(QueryMethods):

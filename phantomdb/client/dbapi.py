@@ -38,7 +38,7 @@ class SharedConnection(Connection):
         """Whether the connection is closed, or was lost."""
         return self._database is None or not self._remote.is_open
 
-    def read(self, function: Callable[..., Any]) -> NoReturn:
+    def _read(self, function: Callable[..., Any]) -> NoReturn:
         """Raises NotSupportedError, like `database`."""
         raise NotSupportedError("the catalog is in another process: ask information_schema")
 

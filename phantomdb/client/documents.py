@@ -39,7 +39,7 @@ class RemoteDocuments:
     def __hash__(self) -> int:
         return hash(self._connection)
 
-    def of(self, session: Any) -> ServerConnection:
+    def _connection_of(self, session: Any) -> ServerConnection:
         """The connection that a call runs on; `session` is a transaction or None."""
         if session is None:
             return self._connection()
@@ -48,16 +48,16 @@ class RemoteDocuments:
         connection: ServerConnection = session._connection()
         return connection
 
-    def call(self, collection: str | None, method: str, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
-        connection = self.of(named.pop("session", None))
+    def _call(self, collection: str | None, method: str, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        connection = self._connection_of(named.pop("session", None))
         if "collation" in named:                             # PyMongo's class, or a dict
             named["collation"] = getattr(named["collation"], "document", named["collation"])
         with refusing():
             answer = connection.call("documents", collection, method, arguments, named)
         return CommandCursor(items_of(connection, answer)) if answer[0] == "documents" else answer[1]
 
-    def insert(self, collection: str, method: str, documents: Iterable[Any], arguments: tuple[Any, ...],
-               named: dict[str, Any]) -> Any:
+    def _insert(self, collection: str, method: str, documents: Iterable[Any], arguments: tuple[Any, ...],
+                named: dict[str, Any]) -> Any:
         """A call that inserts documents. As in PyMongo they get their _id here, so that it is known even if the call
         fails. Rows of a table get none."""
         added = [] if collection in self._tables else [
@@ -65,14 +65,14 @@ class RemoteDocuments:
         for document in added:
             document["_id"] = ObjectId()
         try:
-            return self.call(collection, method, arguments, dict(named))
+            return self._call(collection, method, arguments, dict(named))
         except (InvalidIdField, BulkWriteError) as error:
             if not added or not (isinstance(error, InvalidIdField) or _is_refused_by_table(error)):
                 raise
         for document in added:
             del document["_id"]
         self._tables.add(collection)
-        return self.call(collection, method, arguments, named)
+        return self._call(collection, method, arguments, named)
 
     def collection(self, name: str) -> RemoteCollection:
         return RemoteCollection(self, name)
@@ -80,20 +80,20 @@ class RemoteDocuments:
     get_collection = __getitem__ = collection
 
     def create_collection(self, name: str, **options: Any) -> RemoteCollection:
-        self.call(None, "create_collection", (name,), options)
+        self._call(None, "create_collection", (name,), options)
         return self.collection(name)
 
     def list_collection_names(self, **named: Any) -> list[str]:
-        names: list[str] = self.call(None, "list_collection_names", (), named)
+        names: list[str] = self._call(None, "list_collection_names", (), named)
         return names
 
     def list_collections(self, **named: Any) -> Iterator[dict[str, Any]]:
-        collections: Iterator[dict[str, Any]] = self.call(None, "list_collections", (), named)
+        collections: Iterator[dict[str, Any]] = self._call(None, "list_collections", (), named)
         return collections
 
     def drop_collection(self, name_or_collection: str | RemoteCollection, **named: Any) -> None:
         name = name_or_collection if isinstance(name_or_collection, str) else name_or_collection.name
-        self.call(None, "drop_collection", (name,), named)
+        self._call(None, "drop_collection", (name,), named)
 
     def watch(self, pipeline: Sequence[Mapping[str, Any]] | None = None, full_document: str | None = None,
               **named: Any) -> RemoteChangeStream:
@@ -101,7 +101,7 @@ class RemoteDocuments:
         return RemoteChangeStream(self._take(), None, pipeline=pipeline, full_document=full_document, **named)
 
     def command(self, command: str | Mapping[str, Any], value: Any = 1, **more: Any) -> dict[str, Any]:
-        result: dict[str, Any] = self.call(None, "command", (command, value), more)
+        result: dict[str, Any] = self._call(None, "command", (command, value), more)
         return result
 
 
@@ -116,7 +116,7 @@ def refusing() -> Iterator[None]:
 
 def _method(name: str) -> Callable[..., Any]:
     def call(self: RemoteCollection, *arguments: Any, **named: Any) -> Any:
-        return self.database.call(self.name, name, arguments, named)
+        return self.database._call(self.name, name, arguments, named)
 
     call.__name__ = name
     call.__doc__ = f"Like {name}() of a collection of phantomdb.open()."
@@ -148,15 +148,15 @@ class RemoteCollection:
 
     def insert_one(self, document: Mapping[str, Any], *arguments: Any, **named: Any) -> Any:
         """Like insert_one() of phantomdb.open(): a document without _id gets one, also in the caller's object."""
-        return self.database.insert(self.name, "insert_one", [document], (document, *arguments), named)
+        return self.database._insert(self.name, "insert_one", [document], (document, *arguments), named)
 
     def insert_many(self, documents: Iterable[Mapping[str, Any]], *arguments: Any, **named: Any) -> Any:
         items = documents if isinstance(documents, Mapping) else list(documents)
-        return self.database.insert(self.name, "insert_many", items, (items, *arguments), named)
+        return self.database._insert(self.name, "insert_many", items, (items, *arguments), named)
 
     def bulk_write(self, requests: Sequence[Any], *arguments: Any, **named: Any) -> Any:
         added = [request._doc for request in requests if isinstance(request, InsertOne)]
-        return self.database.insert(self.name, "bulk_write", added, (requests, *arguments), named)
+        return self.database._insert(self.name, "bulk_write", added, (requests, *arguments), named)
 
     def find(self, *arguments: Any, **named: Any) -> RemoteCursor:
         """A cursor; the arguments are PyMongo's: filter, projection, skip, limit, sort, hint, session, ..."""
@@ -170,14 +170,14 @@ class RemoteCollection:
 
     def aggregate(self, pipeline: Sequence[Mapping[str, Any]], session: Any = None, **named: Any) -> CommandCursor:
         """A cursor, like aggregate() of phantomdb.open()."""
-        connection, arguments = self.database.of(session), {**named, "pipeline": pipeline}
+        connection, arguments = self.database._connection_of(session), {**named, "pipeline": pipeline}
         with refusing():
             answer = connection.call("documents", self.name, "aggregate", (), arguments)
         return CommandCursor(items_of(connection, answer), lambda: connection.call("explain", self.name, arguments)[1])
 
     def index_information(self, *arguments: Any, **named: Any) -> dict[str, Any]:
         """Like index_information() of phantomdb.open(): keys are pairs."""
-        indexes = self.database.call(self.name, "index_information", arguments, named)
+        indexes = self.database._call(self.name, "index_information", arguments, named)
         return {name: {**index, "key": list(map(tuple, index["key"]))} for name, index in indexes.items()}
 
     for _name in ("find_one", "count_documents", "estimated_document_count", "distinct", "replace_one",
@@ -209,11 +209,12 @@ class RemoteCursor(Cursor):
 
     def _run(self) -> Iterator[Document]:
         collection: Any = self.collection
-        connection = collection.database.of(self._session)
+        connection = collection.database._connection_of(self._session)
         with refusing():
             return items_of(connection, connection.call("find", collection.name, self._spec()))
 
     def explain(self) -> Document:
         collection: Any = self.collection
-        plan: Document = collection.database.of(self._session).call("explain", collection.name, self._spec())[1]
+        connection = collection.database._connection_of(self._session)
+        plan: Document = connection.call("explain", collection.name, self._spec())[1]
         return plan

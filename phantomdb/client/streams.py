@@ -27,7 +27,7 @@ class RemoteSubscription(Resource, Generic[T]):
 
     def __init__(self, connection: ServerConnection, kind: str, arguments: tuple[Any, ...], read: Callable[[Any], T],
                  timeout_s: float | None = None, since: int | None = None) -> None:
-        self._connection, self._read, self.timeout_s = connection, read, timeout_s
+        self._connection, self._read, self._timeout_s = connection, read, timeout_s
         self._kind, self._arguments, self._since = kind, list(arguments), since
         self._number: int | None = None                      # at the server
         self.is_closed = False
@@ -40,10 +40,10 @@ class RemoteSubscription(Resource, Generic[T]):
             raise
 
     def _subscribe(self) -> None:
-        _, self._number, self.about = self._connection.call("subscribe", self._kind, *self._arguments)
+        _, self._number, self._about = self._connection.call("subscribe", self._kind, *self._arguments)
         if self._kind == "live":
-            self.names: tuple[str, ...] = tuple(self.about[0])
-            self.types = tuple(map(type_of_wire, self.about[1]))
+            self.names: tuple[str, ...] = tuple(self._about[0])
+            self.types = tuple(map(type_of_wire, self._about[1]))
 
     def next(self, timeout_s: float | None = None) -> T | None:
         """Waits for the next item. None: the time is up, or the subscription was closed."""
@@ -81,7 +81,7 @@ class RemoteSubscription(Resource, Generic[T]):
         return self
 
     def __next__(self) -> T:
-        if (item := self.next(self.timeout_s)) is None:
+        if (item := self.next(self._timeout_s)) is None:
             raise StopIteration
         return item
 
@@ -110,7 +110,7 @@ class RemoteChangeStream:
             connection, "documents", (collection, self._named), list)
         for start in ("start_after", "start_at_operation_time"):
             self._named.pop(start, None)
-        self._named["resume_after"] = self._events.about     # for when the server is lost
+        self._named["resume_after"] = self._events._about    # for when the server is lost
 
     @property
     def resume_token(self) -> Mapping[str, Any]:
@@ -122,7 +122,7 @@ class RemoteChangeStream:
     def alive(self) -> bool:
         return not self._events.is_closed
 
-    def poll(self, timeout_s: float | None) -> dict[str, Any] | None:
+    def _poll(self, timeout_s: float | None) -> dict[str, Any] | None:
         """The next event, or None after the timeout."""
         item = self._events.next(timeout_s)
         if item is None:
@@ -133,7 +133,7 @@ class RemoteChangeStream:
 
     def next(self) -> dict[str, Any]:
         """Waits for the next event. Raises StopIteration if the stream was closed or the collection is gone."""
-        if (event := self.poll(None)) is None:
+        if (event := self._poll(None)) is None:
             raise StopIteration
         return event
 
@@ -145,7 +145,7 @@ class RemoteChangeStream:
 
     def try_next(self) -> dict[str, Any] | None:
         """The next event, or None when there is none within max_await_time_ms."""
-        return self.poll(self._await_s)
+        return self._poll(self._await_s)
 
     def close(self) -> None:
         self._events.close()

@@ -352,7 +352,7 @@ def test_who_waits_is_woken_by_close(db: Any) -> None:
     events = db.collection("note").watch()
     seen: list[Any] = []
     threads = [threading.Thread(target=lambda: seen.append(live.next())),
-               threading.Thread(target=lambda: seen.append(events.poll(None)))]
+               threading.Thread(target=lambda: seen.append(events._poll(None)))]
     for thread in threads:
         thread.start()
     time.sleep(0.1)

@@ -26,7 +26,7 @@ def pair(request: pytest.FixtureRequest) -> Iterator[Pair]:
         one.execute("CREATE TABLE item (id integer PRIMARY KEY, n integer)")
         one.execute("INSERT INTO item VALUES (1, 0), (2, 0)")
         one.commit()
-        one.repeat_conflicts()
+        one._repeat_conflicts()
         yield one, two
         one.close()
         two.close()

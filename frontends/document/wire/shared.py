@@ -74,7 +74,7 @@ class ChangeCursor(OpenCursor):
         events: list[bytes] = []
         wait_s = 0.0 if count == 0 else 1.0 if max_time_ms is None else max_time_ms / 1000
         while len(events) < (FIRST_BATCH if count is None else count) and (
-                event := self._events.poll(0.0 if events else wait_s)) is not None:
+                event := self._events._poll(0.0 if events else wait_s)) is not None:
             events.append(encoded(event))
         self.is_done = not self._events.alive
         return events, {"postBatchResumeToken": self._events.resume_token}

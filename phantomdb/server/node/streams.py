@@ -49,7 +49,7 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
         collection, named = arguments
         documents = session.frontend("document")
         events = (documents if collection is None else documents.collection(collection)).watch(**named)
-        stream = Stream(events.poll, events.close,
+        stream = Stream(events._poll, events.close,
                         lambda event: [event, events.resume_token], events.resume_token)
         stream.is_over = lambda: not events.alive
         return stream
