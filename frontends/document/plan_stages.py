@@ -184,14 +184,14 @@ class Stages:
     def project(self, rows: StageRows, argument: Any) -> Binding:
         if any("." in name for name in argument):
             raise NotPlanned
-        is_given = {name: isinstance(item, int | float) for name, item in argument.items()}
+        is_flag = {name: isinstance(item, int | float) for name, item in argument.items()}
         first = next((name for name in argument if name != ID), ID)
-        if is_given[first] and not argument[first]:
+        if is_flag[first] and not argument[first]:
             return _shape(rows.document).with_members({name: None for name, item in argument.items() if not item})
         expressions = self.expressions(rows)
         members: dict[str, Binding | None] = {}
         for name, item in {ID: 1, **argument}.items():
-            if not is_given.get(name, True):
+            if not is_flag.get(name, True):
                 if isinstance(item, Mapping) and not next(iter(item), "").startswith("$"):
                     raise NotPlanned
                 members[name] = _perhaps(expressions, item)

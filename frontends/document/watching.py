@@ -73,7 +73,7 @@ class ChangeStream:
         self._rows = RowStream(self._engine.live, None if table is None else {table}, since,
                                has_definitions=name is not None)
         # Otherwise the changes of the commit may have another order than when their positions were counted.
-        self._has_places = since is not None and self._engine.store.log_complete_from_ts <= since
+        self._positions_hold = since is not None and self._engine.store.log_complete_from_ts <= since
         self._token: Mapping[str, Any] = token or _token(self._rows._token, _WHOLE)
 
     @property
@@ -128,7 +128,7 @@ class ChangeStream:
 
     def _take(self, batch: RowBatch) -> None:
         count, seen, is_dropped = len(batch.changes), 0, False
-        if batch.timestamp == self._behind[0] and (self._behind[1] >= count or self._has_places):
+        if batch.timestamp == self._behind[0] and (self._behind[1] >= count or self._positions_hold):
             seen = self._behind[1]                           # else all events come again: twice is better than never
         for position, change in enumerate(batch.changes, 1):
             where = self._where(batch.timestamp, change.table)

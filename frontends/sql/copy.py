@@ -118,13 +118,13 @@ def _form_of(nodes: list[Node]) -> Form | None:
                 None if skip is None else int(skip), options.get("decimal"), options.get("dates"), options.get("sheet"))
 
 
-def _load(sql: SqlSession, table: Table, columns: list[str], path: str, form: FileFormat, found_out: Form | None
+def _load(sql: SqlSession, table: Table, columns: list[str], path: str, form: FileFormat, detected: Form | None
           ) -> Result:
-    if found_out is not None:
+    if detected is not None:
         from phantomdb.core.query.transfer.importing import Import, Importer, Quiet
         from phantomdb.core.query.transfer.names import Name
         schema = sql.session.catalog.schema_by_id(table.schema)
-        job = Import(path, found_out, Name(schema.name, table.name), "append", columns, caller="copy")
+        job = Import(path, detected, Name(schema.name, table.name), "append", columns, caller="copy")
         done = Importer(sql, job, Quiet).run()
         sql.notices += done.notes
         return Result(tag="COPY", row_count=done.rows)

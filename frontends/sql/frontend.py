@@ -278,7 +278,7 @@ class SqlSession:
     def bindings(self, statement: parse.Statement, parameters: Parameters) -> tuple[list[Any], list[Type]]:
         """(values, types) of $1, $2, ..."""
         return (_values(statement.parameters, parameters),
-                _types(statement.parameters, *_types_given(parameters)))
+                _types(statement.parameters, *_passed_types(parameters)))
 
     def call(self, function: int, arguments: Sequence[Any]) -> Any:
         """What a function with a block returns: see routines.py."""
@@ -399,11 +399,11 @@ class SqlSession:
         from phantomdb.frontends.sql.definitions import ChangeCatalog, Clear, DefinitionBinder, Fill, Restart
 
         mismatches: Counter[tuple[str, ...]] = Counter()
-        types, names_given = _types_given(parameters) if statement.parameters else ((), ())
+        types, passed_names = _passed_types(parameters) if statement.parameters else ((), ())
 
         def work(rows: RowTransaction) -> Result:
             fields = CollectionFields(partial(self.session.engine.fields.of, rows=rows), statement.kind == "ViewStmt")
-            builder = Builder(_types(statement.parameters, types, names_given))
+            builder = Builder(_types(statement.parameters, types, passed_names))
             builder.mismatches = mismatches
             names = Names(rows.catalog, self.session.name, self.session.search_path, fields)
             queries = QueryBinder(builder, names, statement.as_of)
@@ -448,7 +448,7 @@ class SqlSession:
         of a collection does not have the type that it has elsewhere."""
         mismatches: Counter[tuple[str, ...]] = Counter()
         # a value that cannot be sent must not fail the transaction
-        _types(statement.parameters, *_types_given(parameters))
+        _types(statement.parameters, *_passed_types(parameters))
         while True:
             with self.session.failing():
                 bound = self.bind(statement, parameters, mismatches)
@@ -473,7 +473,7 @@ class SqlSession:
               ) -> BoundStatement:
         catalog = self.session.catalog
         known = partial(self.session.engine.fields.of, rows=self.session.rows)
-        types, names = _types_given(parameters)
+        types, names = _passed_types(parameters)
         key: tuple[Any, ...] = (statement.text, types, names, catalog.version, self.session.name, self.session.scope)
         same: dict[int, int] = {}
         if self._plans.bound.get(key, self) is None:
@@ -529,7 +529,7 @@ class SqlSession:
         if not statement.as_of or len(parameters) < len(statement.parameters):
             return {}
         from phantomdb.frontends.sql import past
-        return past.catalogs(self.session, statement, _types(statement.parameters, *_types_given(parameters)),
+        return past.catalogs(self.session, statement, _types(statement.parameters, *_passed_types(parameters)),
                              _values(statement.parameters, parameters))
 
 
@@ -555,7 +555,7 @@ def _with_rows(result: Result) -> Result:
     return result
 
 
-def _types_given(parameters: Parameters) -> tuple[tuple[Type, ...], tuple[str, ...]]:
+def _passed_types(parameters: Parameters) -> tuple[tuple[Type, ...], tuple[str, ...]]:
     """(types, names); without names the parameters are positional."""
     if isinstance(parameters, Mapping):
         return tuple([type_of_value(value) for value in parameters.values()]), tuple(parameters)

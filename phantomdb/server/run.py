@@ -96,7 +96,7 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
             moves = home.moves
             with home.serving() as database, ExitStack() as life:
                 from phantomdb.server.node.loop import NodeServer
-                from phantomdb.server.node.shared import listening, to_be_found
+                from phantomdb.server.node.shared import listening, removed_at_end
                 socket_path = os.path.join(directory, SOCKET_NAME)
                 listeners = [] if node_listener is None else [node_listener]
                 with suppress(StorageError):                 # there are file systems without sockets
@@ -106,7 +106,7 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
                     node.start()
                     life.callback(node.close)
                 if listeners and listeners[-1] is not node_listener:
-                    life.enter_context(to_be_found(socket_path))
+                    life.enter_context(removed_at_end(socket_path))
                 # Duplicates, because the application closes its sockets at the end.
                 copies = {name: life.enter_context(one.dup()) for name, one in others.items()}
                 app = application(database, options, copies, tls, home)

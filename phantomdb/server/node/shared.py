@@ -40,12 +40,12 @@ def main() -> None:
         signal.signal(signal.SIGINT, signal.SIG_IGN)         # Ctrl-C is for the program that started it
         _say(b"ready")
         stack.callback(server.close)
-        with to_be_found(path):
+        with removed_at_end(path):
             server.run(linger_s)
 
 
 @contextlib.contextmanager
-def to_be_found(path: str) -> Iterator[None]:
+def removed_at_end(path: str) -> Iterator[None]:
     """Removes the socket file at the end, so that no client connects while the server closes."""
     own = os.stat(path).st_ino
     try:
