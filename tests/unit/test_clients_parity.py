@@ -27,7 +27,7 @@ from phantomdb.frontends.document.watching import ChangeStream
 OF_THE_ENGINE = {
     Database: "path kv", Transaction: "age commit_timestamp snapshot_timestamp kv lock settle use",
     KeyValue: "changed_since check_open engine snapshot_at", Snapshot: "changed_since check_open engine timestamp",
-    TransactionKeyValue: "cover get_validated own_writes"}
+    TransactionKeyValue: "cover get_validated own_writes", LiveQuery: "names types"}
 
 
 def public(kind: type) -> set[str]:
