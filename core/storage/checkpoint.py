@@ -45,7 +45,10 @@ def checkpoint(store: LocalStore, path: str | os.PathLike[str], since: str | os.
                              *(values_name(file.number) for file in alive)]:
                     store.check_usable()
                     earlier = None if since is None else os.path.join(os.path.abspath(os.fspath(since)), name)
-                    link_or_copy(files, store.path(name), os.path.join(target, name), earlier)
+                    source = store.path(name)
+                    if isinstance(files, PosixFileSystem):       # a read-only store has symbolic links to its files
+                        source = os.path.realpath(source)
+                    link_or_copy(files, source, os.path.join(target, name), earlier)
                 if store.replica is not None:
                     from phantomdb.core.storage.replication import copied
                     tree = copied(store, tree)

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -88,3 +89,19 @@ def test_a_checkpoint_that_was_never_opened(folder: Path, tmp_path: Path, can_lo
     for _ in range(2):
         with phantomdb.open(copy, read_only=True) as db:
             assert db.sql("SELECT count(*) FROM item").scalar() == 2
+
+
+def test_a_checkpoint_of_a_read_only_database_outlives_it(tmp_path: Path) -> None:
+    """The original has a table, a value file and a log, as after a kill."""
+    original, copy = tmp_path / "original", tmp_path / "copy"
+    with phantomdb.open(tmp_path / "db", log_segment_bytes=65536) as db:
+        db.kv.write({b"table": b"1", b"large": b"x" * 10_000})
+        db.flush()
+        db.kv.write({b"log": b"2", b"large in log": b"y" * 10_000})
+        shutil.copytree(tmp_path / "db", original, ignore=shutil.ignore_patterns("LOCK"))
+    with phantomdb.open(original, read_only=True) as db:
+        pairs = list(db.kv.scan())
+        db.checkpoint(copy)
+    shutil.rmtree(original)
+    with phantomdb.open(copy) as db:
+        assert list(db.kv.scan()) == pairs and len(pairs) == 4
