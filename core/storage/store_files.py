@@ -76,7 +76,7 @@ class StoreFiles:
         if database_exists(self.file_system, self.directory):
             self._require_format()
         elif not options.create:
-            raise FileMissing("there is no database; create=True makes one", path=self.directory)
+            raise FileMissing("there is no database", path=self.directory)
         else:
             try:
                 self.file_system.make_dir(self.directory)

@@ -90,21 +90,28 @@ def copy(target: str, folder: Path, since: Path | None = None) -> None:
     with opened(target, create=False) as db:
         db.checkpoint(path, since and since.absolute())
     if path.exists():                                        # on this machine
-        phantomdb.open(path, create=False).close()
+        _open_backup(path).close()
     console().print(f"{name} is copied to {path}{where}", markup=False)
+
+
+def _open_backup(folder: Path) -> phantomdb.Database:
+    """Opens a backup with all its history, however old. Opened for writing, it could be compacted and lose that."""
+    return phantomdb.open(folder, read_only=True, retention_s=KEPT_S)
 
 
 def restore(backup: Path, folder: Path, moment: str | None) -> None:
     """`moment` is an ISO date and time, in UTC unless it has a zone. Raises InvalidArgument."""
     if moment is None:
-        copy(str(backup), folder)
+        with _open_backup(backup) as db:
+            db.checkpoint(folder.absolute())
+        _open_backup(folder).close()
+        console().print(f"{backup} is copied to {folder.absolute()}", markup=False)
         return
     from phantomdb.core.earlier import restore_as_of
     try:
         as_of = datetime.fromisoformat(moment)
     except ValueError:
         raise InvalidArgument(f"{moment!r} is not a time: 2026-12-24T18:30:00, or 2026-12-24T18:30:00+01:00") from None
-    # Keep all history that the backup still has, however old it is.
-    with phantomdb.open(backup, read_only=True, retention_s=KEPT_S) as db:
+    with _open_backup(backup) as db:
         restore_as_of(db, folder.absolute(), as_of)
     console().print(f"{folder} has what {backup} had at {moment}", markup=False)

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -287,6 +288,23 @@ def test_how_things_are_written() -> None:
     assert time_of((1_700_000_000_123 << 18) + 5) == "2023-11-14 22:13:20.123000+5"
     assert time_of((1_700_000_000_123 << 18) + (456 << 8)) == "2023-11-14 22:13:20.123456"
     assert time_of((1 << 64) - 1).endswith(".663999+255")
+
+
+def test_restore_leaves_the_backup_as_it_is(command: Command, tmp_path: Path) -> None:
+    """Its level 0 is due for a compaction, which would drop the history that `--at` needs."""
+    saved, back = tmp_path / "saved", tmp_path / "back"
+    with phantomdb.open(tmp_path / "db", level0_compaction_count=30, level0_slowdown_count=40,
+                        level0_stop_count=50) as db:
+        for number in range(10):
+            db.kv.write({b"%d" % key: b"%d" % number for key in range(200)})
+            db.flush()
+        db.checkpoint(saved)
+    files = {path: path.read_bytes() for path in saved.iterdir()}
+    assert command("restore", saved, back).status == 0
+    assert {path: path.read_bytes() for path in saved.iterdir() if path.name != "LOCK"} == files
+    shutil.rmtree(saved)
+    with phantomdb.open(back) as db:
+        assert db.kv.get(b"7") == b"9"
 
 
 def test_backup_and_restore(command: Command, folder: Path, tmp_path: Path) -> None:
