@@ -27,10 +27,11 @@ _IN_SQL = {
     "accessMethod": "USING", "authrole": "AUTHORIZATION", "compression": "COMPRESSION",
     "fk_del_set_cols": "SET NULL or SET DEFAULT of some of the columns", "including": "INCLUDE of a constraint",
     "indexname": "USING INDEX", "indexspace": "USING INDEX TABLESPACE", "inhRelations": "INHERITS",
-    "is_no_inherit": "NO INHERIT", "ofTypename": "OF", "options": "WITH (...)", "partbound": "PARTITION OF",
-    "partspec": "PARTITION BY", "schemaElts": "an object inside", "skip_validation": "NOT VALID",
-    "storage_name": "STORAGE", "tableSpace": "TABLESPACE", "tableSpaceName": "TABLESPACE",
-    "tablespacename": "TABLESPACE", "withCheckOption": "WITH CHECK OPTION"}
+    "is_no_inherit": "NO INHERIT", "isconstraint": "CREATE CONSTRAINT TRIGGER", "ofTypename": "OF",
+    "options": "WITH (...)", "partbound": "PARTITION OF", "partspec": "PARTITION BY", "schemaElts": "an object inside",
+    "skip_validation": "NOT VALID", "storage_name": "STORAGE", "tableSpace": "TABLESPACE",
+    "tableSpaceName": "TABLESPACE", "tablespacename": "TABLESPACE", "transitionRels": "REFERENCING",
+    "withCheckOption": "WITH CHECK OPTION"}
 _STORAGE = {"accessMethod", "compression", "indexspace", "storage_name", "tableSpace", "tableSpaceName",
             "tablespacename"}
 _STORAGE_PARAMETERS = frozenset("""

@@ -94,3 +94,13 @@ def test_they_are_stored_as_they_are() -> None:
     trigger = Trigger("x", 8, True, False, (
         step, TriggerStep(None, StoredExpression("false", plan.Literal(BOOL, False)), 2)))
     assert decode(bytes.fromhex(STORED), Trigger) == trigger and encode(trigger).hex() == STORED
+
+
+@pytest.mark.parametrize(("start", "clause"), [
+    ("TRIGGER g AFTER INSERT ON t REFERENCING NEW TABLE AS n", "REFERENCING"),
+    ("CONSTRAINT TRIGGER g AFTER INSERT ON t DEFERRABLE INITIALLY DEFERRED", "CREATE CONSTRAINT TRIGGER")])
+def test_a_missing_clause_is_named_as_in_sql(start: str, clause: str) -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE t (a int)")
+        with pytest.raises(QueryError, match=f"^{clause} is not supported"):
+            db.sql(f"CREATE {start} FOR EACH ROW EXECUTE FUNCTION f()")
