@@ -12,11 +12,13 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+PAGES = [ROOT / "README.md", ROOT / "clients" / "javascript" / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 PYTHON_BLOCK = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
 MODULE = re.compile(r"`((?:[\w.]+/)*\w+\.(?:pyx|pxd|py))\b")
 ELSEWHERE = ("kv_peers.py", "sql_peers.py", "doc_peers.py", "slt_runner.py")       # docs/benchmarks.md says whose
 FOLDER = re.compile(r"""(?:(?:open|connect|MongoClient)\("|phantomdb:///)(\w+)\"""")
+SOURCE_FOLDERS = "phantomdb", "core", "frontends", "cluster", "tests", "asv_bench", "docs"
+PATH = re.compile(rf"`((?:{'|'.join(SOURCE_FOLDERS)}|clients)/[\w./-]*)`")
 TEST_NAME = re.compile(r"`(tests/[\w/]+\.py)(?:::(\w+))?`")
 
 
@@ -60,13 +62,40 @@ def test_options_page_is_up_to_date() -> None:
     assert (ROOT / "docs" / "options.md").read_text("utf-8") == made, "make it again: python docs/make_options.py"
 
 
+def module_paths() -> list[str]:
+    """From the root of the project, with a slash before them."""
+    return ["/setup.py", *(f"/{path.relative_to(ROOT).as_posix()}"
+                           for folder in SOURCE_FOLDERS for path in (ROOT / folder).rglob("*.p*"))]
+
+
 def test_named_modules_exist() -> None:
     """Pages name modules by the end of their path; the scripts of another project are not among them."""
-    folders = "phantomdb", "core", "frontends", "cluster", "tests", "asv_bench", "docs"
-    modules = [f"/{path.relative_to(ROOT).as_posix()}" for folder in folders for path in (ROOT / folder).rglob("*.p*")]
-    modules.append("/setup.py")
+    modules = module_paths()
     wrong = {f"{page.name}: {name}" for page in PAGES for name in MODULE.findall(page.read_text("utf-8"))
              if name not in ELSEWHERE and not any(module.endswith(f"/{name}") for module in modules)}
+    assert not wrong, wrong
+
+
+def test_named_paths_exist() -> None:
+    """Folders and files of any kind, if their path begins at the root. An extension may be named without suffix."""
+    paths = [(page, path) for page in PAGES for path in PATH.findall(page.read_text("utf-8"))]
+    wrong = {f"{page.name}: {path}" for page, path in paths
+             if not any((ROOT / f"{path}{suffix}").exists() for suffix in ("", ".pyx"))}
+    assert paths and not wrong, wrong
+
+
+def test_proofs_name_code_that_exists() -> None:
+    """In the last column, each name belongs to the module that is named before it."""
+    modules, wrong = module_paths(), []
+    for mutation in re.findall(r"^\|.*\|(.*)\|$", (ROOT / "docs" / "proofs.md").read_text("utf-8"), re.MULTILINE):
+        module, words = "", set()
+        for code in re.findall(r"`([^`]+)`", mutation):
+            if MODULE.match(f"`{code}"):
+                module = code
+                words = {word for path in modules if path.endswith(f"/{module}")
+                         for word in re.findall(r"\w+", (ROOT / path[1:]).read_text("utf-8"))}
+            elif module:
+                wrong += [f"{module}: {name}" for name in re.findall(r"[A-Za-z_]\w*", code) if name not in words]
     assert not wrong, wrong
 
 
