@@ -25,10 +25,6 @@ PEP_249_CURSOR = """
     setoutputsize connection lastrowid""".split()
 # Snapshot is an extension type, which hide() cannot change.
 SNAPSHOT_INTERNALS = ["changed_since", "check_open", "engine"]
-# These are meant for users, but the manual does not describe them yet.
-UNDOCUMENTED = """
-    autocommit closed copy_expert database flush has_rows interrupt is_closed notices savepoint snapshot_timestamp tag
-    types""".split()
 
 
 def documented_names() -> set[str]:
@@ -61,7 +57,7 @@ def held(request: pytest.FixtureRequest) -> Iterator[list[tuple[Any, list[str]]]
 
 
 def test_public_attributes_are_in_the_manual(held: list[tuple[Any, list[str]]]) -> None:
-    names = documented_names().union(UNDOCUMENTED)
+    names = documented_names()
     unknown = {f"{type(thing).__name__}.{name}" for thing, exempt in held for name in dir(thing)
                if not name.startswith("_") and name not in names and name not in exempt}
     assert not unknown, " ".join(sorted(unknown))
