@@ -40,3 +40,10 @@ def frontend(name: str) -> Any:
         return entry.load()()
     raise FeatureNotSupported(f'no frontend "{name}" is installed') from None
 
+
+
+def __getattr__(name: str) -> Any:
+    """The interfaces of frontends may be imported from here, too. They are defined a layer above, with sessions."""
+    if name not in ("Connection", "Frontend", "GraphqlResponse", "WireFrontend"):
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return getattr(import_module("phantomdb.core.frontend_types"), name)

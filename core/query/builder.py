@@ -249,12 +249,12 @@ class Builder:
                 if isinstance(argument, plan.Field) and argument.type.kind is Kind.ANY else argument
                 for argument, type_ in zip(arguments, types, strict=True)]
 
-    def field_type(self, path: tuple[str, ...], expected: Type) -> Type:
-        """The type in which to read a field whose values seemed to have the type `expected`. Each mismatch widens it:
+    def field_type(self, path: tuple[str, ...], known: Type) -> Type:
+        """The type in which to read a field whose values seemed to have the type `known`. Each mismatch widens it:
         first to another kind of number, then to `any`."""
-        number = {Kind.INT: BIGINT, Kind.FLOAT: DOUBLE, Kind.DECIMAL: NUMERIC}.get(expected.kind, expected)
+        number = {Kind.INT: BIGINT, Kind.FLOAT: DOUBLE, Kind.DECIMAL: NUMERIC}.get(known.kind, known)
         count = self.mismatches.get(path, 0)
-        if count == 0 and expected.kind in _FIELD_KINDS:
+        if count == 0 and known.kind in _FIELD_KINDS:
             return number
         wider = [*_NUMBERS[_NUMBERS.index(number) + 1:], ANY] if number in _NUMBERS else [ANY]
         return wider[min(count, len(wider)) - 1]

@@ -122,9 +122,9 @@ class SessionState:
         """A value that is equal for two sessions if a query gives the same result in their copies from another()."""
         return self.name, self.user, self.role, self.search_path, tuple(sorted(self.settings.items()))
 
-    def require(self, least: Role, what: str) -> None:
-        """InsufficientPrivilege."""
-        require(self.role, least, what)
+    def require(self, role: Role, what: str) -> None:
+        """Raises InsufficientPrivilege unless the session has at least this role."""
+        require(self.role, role, what)
 
     # ---------------------------------------------------------------- settings
 
