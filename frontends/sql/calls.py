@@ -5,7 +5,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.query import plan
@@ -17,14 +16,15 @@ from phantomdb.core.query.functions.registry import FunctionKind
 from phantomdb.core.query.planning.rewrite import references
 from phantomdb.core.values import INT, TEXT, Kind
 from phantomdb.frontends.sql import clauses as c
+from phantomdb.frontends.sql.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.datatypes import type_named
 from phantomdb.frontends.sql.functions import bind_function
 from phantomdb.frontends.sql.hypothetical import HYPOTHETICAL, bind_hypothetical
 from phantomdb.frontends.sql.parse import Node, location_of, names_of
+from phantomdb.frontends.sql.rows import RowBinder
 from phantomdb.frontends.sql.scope import Scope
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.expressions import ExpressionBinder
+from phantomdb.frontends.sql.set_returning import bind_set_call
+from phantomdb.frontends.sql.windows import bind_over
 
 # Extensions create these in the schema public, and dumps call them with its name.
 _OF_EXTENSIONS = {"uuid_generate_v4", "gen_random_uuid"}
@@ -40,7 +40,7 @@ _JSON_KINDS = {"JS_TYPE_ANY": "is json", "JS_TYPE_OBJECT": "is json object", "JS
                "JS_TYPE_SCALAR": "is json scalar"}
 
 
-def bind_call(binder: ExpressionBinder, body: Node) -> plan.Expression:
+def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     """A FuncCall."""
     *schema, name = names_of(body["funcname"])
     arguments: list[Node] = body.get("args", [])
@@ -52,7 +52,7 @@ def bind_call(binder: ExpressionBinder, body: Node) -> plan.Expression:
             raise UndefinedFunction(f"function {'.'.join([*schema, name])} does not exist", position=position)
     if body.get("funcformat") == "COERCE_SQL_SYNTAX":
         return _spelled(binder, name, arguments, position)
-    if name in _OF_ROWS and len(arguments) == 1 and (row := binder.rows.as_json(arguments[0])) is not None:
+    if name in _OF_ROWS and len(arguments) == 1 and (row := RowBinder(binder).as_json(arguments[0])) is not None:
         return binder.builder.call("to_jsonb", [row], position)
     if name in HYPOTHETICAL and body.get("agg_within_group"):
         return bind_hypothetical(binder, name, arguments, body)
@@ -72,7 +72,7 @@ def bind_call(binder: ExpressionBinder, body: Node) -> plan.Expression:
     if body.get("func_variadic"):
         raise FeatureNotSupported("VARIADIC arguments are not supported", position=position)
     if kind is FunctionKind.TABLE:
-        return binder.queries.set_returning(name, binder.bind_all(arguments), binder.clause, position)
+        return bind_set_call(binder, name, binder.bind_all(arguments), position)
     if kind is None and len(arguments) == 1 and (type_ := type_named(name)) is not None:
         return binder.builder.cast(binder.bind(arguments[0]), type_, position=position)      # date(x) is x::date
     if name == "pg_typeof" and len(arguments) == 1 and "sval" in arguments[0].get("A_Const", ()):
@@ -82,7 +82,7 @@ def bind_call(binder: ExpressionBinder, body: Node) -> plan.Expression:
     return binder.builder.call(name, binder.bind_all(arguments), position)
 
 
-def _spelled(binder: ExpressionBinder, name: str, arguments: list[Node], position: int | None) -> plan.Expression:
+def _spelled(binder: BaseExpressionBinder, name: str, arguments: list[Node], position: int | None) -> plan.Expression:
     """Syntax with keywords, which the parser turns into a call whose arguments may have another order."""
     builder = binder.builder
     if name == "extract":
@@ -94,7 +94,7 @@ def _spelled(binder: ExpressionBinder, name: str, arguments: list[Node], positio
     return builder.call("strpos" if name == "position" else name, binder.bind_all(arguments), position)
 
 
-def _by_name(binder: ExpressionBinder, name: str, arguments: Sequence[Node]) -> list[plan.Expression]:
+def _by_name(binder: BaseExpressionBinder, name: str, arguments: Sequence[Node]) -> list[plan.Expression]:
     """make_interval(days => 3): the other arguments are 0."""
     known = _PARAMETERS.get(name)
     if known is None:
@@ -114,12 +114,12 @@ def _by_name(binder: ExpressionBinder, name: str, arguments: Sequence[Node]) -> 
 
 # -------------------------------------------------------------------- aggregates and windows
 
-def _aggregate(binder: ExpressionBinder, name: str, arguments: list[Node], body: Node, clause: c.Clause
+def _aggregate(binder: BaseExpressionBinder, name: str, arguments: list[Node], body: Node, clause: c.Clause
                ) -> plan.AggregateCall:
     """count(*), sum(DISTINCT x), array_agg(x ORDER BY y), percentile_cont(p) WITHIN GROUP (ORDER BY x)."""
     inner = binder.within(clause)
     keys = [inner.sort_key(item) for item in body.get("agg_order", ())]
-    values = [inner.rows.aggregated(name, argument, bool(body.get("agg_distinct"))) for argument in arguments]
+    values = [RowBinder(inner).aggregated(name, argument, bool(body.get("agg_distinct"))) for argument in arguments]
     condition = binder.within(c.ARGUMENT).condition(body["agg_filter"]) if "agg_filter" in body else None
     if condition is not None:
         values = [_where(condition, value) for value in values]
@@ -146,7 +146,7 @@ def _where(condition: plan.Expression, value: plan.Expression) -> plan.Expressio
     return plan.Case(value.type, ((condition, value),), plan.Literal(value.type, None))
 
 
-def _labelled(binder: ExpressionBinder, call: plan.AggregateCall, value: plan.Expression) -> plan.Expression:
+def _labelled(binder: BaseExpressionBinder, call: plan.AggregateCall, value: plan.Expression) -> plan.Expression:
     """The least or greatest label, if `call` computes its rank."""
     argument = call.arguments[0] if call.name in ("min", "max") else None
     if not isinstance(argument, plan.Call) or argument.name not in ("enum rank", "clock rank", "address rank"):
@@ -154,7 +154,7 @@ def _labelled(binder: ExpressionBinder, call: plan.AggregateCall, value: plan.Ex
     return binder.builder.labelled(value, argument.arguments[0].type)
 
 
-def _of_its_level(binder: ExpressionBinder, call: plan.AggregateCall, position: int | None) -> plan.AggregateCall:
+def _of_its_level(binder: BaseExpressionBinder, call: plan.AggregateCall, position: int | None) -> plan.AggregateCall:
     """An aggregate that uses only columns of an outer query belongs to that query, and must be allowed there."""
     scope, clause = binder.scope, binder.clause
     used = references((call.arguments, call.order_by, call.condition))
@@ -170,7 +170,7 @@ def _of_its_level(binder: ExpressionBinder, call: plan.AggregateCall, position: 
     return call
 
 
-def _over(binder: ExpressionBinder, kind: FunctionKind | None, name: str, arguments: list[Node], body: Node
+def _over(binder: BaseExpressionBinder, kind: FunctionKind | None, name: str, arguments: list[Node], body: Node
           ) -> plan.Expression:
     position = body.get("location")
     if not binder.clause.windows:
@@ -178,21 +178,21 @@ def _over(binder: ExpressionBinder, kind: FunctionKind | None, name: str, argume
     if kind not in (FunctionKind.AGGREGATE, FunctionKind.WINDOW):
         raise WindowingError(f"{name} is not a window function nor an aggregate function", position=position)
     call = _aggregate(binder, name, arguments, body, c.WINDOW)
-    return _labelled(binder, call, binder.queries.over(binder, call, body["over"]))
+    return _labelled(binder, call, bind_over(binder, call, body["over"]))
 
 
 # -------------------------------------------------------------------- nodes of their own
 
-def bind_coalesce(binder: ExpressionBinder, body: Node) -> plan.Expression:
+def bind_coalesce(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     return binder.builder.call("coalesce", binder.bind_all(body["args"]), body.get("location"))
 
 
-def bind_greatest(binder: ExpressionBinder, body: Node) -> plan.Expression:
+def bind_greatest(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     return binder.builder.call(body["op"].removeprefix("IS_").lower(), binder.bind_all(body["args"]),
                                body.get("location"))
 
 
-def bind_value_function(binder: ExpressionBinder, body: Node) -> plan.Expression:
+def bind_value_function(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     """current_date and the like, which need no parentheses; current_time(3) has seconds with three digits."""
     name = body["op"].removeprefix("SVFOP_").lower()
     arguments = [binder.builder.literal(body.get("typmod", 0))] if name.endswith("_n") else []
@@ -201,11 +201,11 @@ def bind_value_function(binder: ExpressionBinder, body: Node) -> plan.Expression
     return binder.builder.call(name, arguments, body.get("location"))
 
 
-def bind_grouping(binder: ExpressionBinder, body: Node) -> plan.Expression:
+def bind_grouping(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     return plan.Call(INT, "grouping", tuple(binder.within(c.ARGUMENT).bind_all(body["args"])))
 
 
-def bind_is_json(binder: ExpressionBinder, body: Node) -> plan.Expression:
+def bind_is_json(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     if body.get("unique_keys"):
         raise FeatureNotSupported("IS JSON WITH UNIQUE KEYS", position=body.get("location"))
     return binder.builder.call(_JSON_KINDS[body["item_type"]], [binder.bind(body["expr"])], body.get("location"))

@@ -13,15 +13,16 @@ from phantomdb.core.query.errors import (
 from phantomdb.core.tables.fields import DOCUMENT_COLUMN
 from phantomdb.core.values import BIGINT, BYTES, JSON
 from phantomdb.frontends.sql import clauses as c
+from phantomdb.frontends.sql.binders import BaseQueryBinder
 from phantomdb.frontends.sql.collections import FieldTargets, path_of
 from phantomdb.frontends.sql.definitions_expressions import INDEX, Columns
 from phantomdb.frontends.sql.expressions import ExpressionBinder
 from phantomdb.frontends.sql.from_clause import FromBinder, FromItem
 from phantomdb.frontends.sql.hints import meant
 from phantomdb.frontends.sql.parse import Node, location_of, part
-from phantomdb.frontends.sql.queries import QueryBinder
 from phantomdb.frontends.sql.rows import parts_of, subquery_of
 from phantomdb.frontends.sql.scope import Scope
+from phantomdb.frontends.sql.select_list import select_item
 from phantomdb.frontends.sql.subscripts import with_subscripts
 from phantomdb.frontends.sql.updatable_views import UpdatableView, updatable
 
@@ -32,7 +33,7 @@ _VALUES_ONLY = {"valuesLists", "limitOption", "op"}          # of a SelectStmt t
 class ChangeBinder:
     """Binds one statement that changes rows."""
 
-    def __init__(self, queries: QueryBinder) -> None:
+    def __init__(self, queries: BaseQueryBinder) -> None:
         self.queries, self.builder = queries, queries.builder
         self.fields = FieldTargets(queries.builder, queries.names.fields)
         self._alias = ""                                     # of the table that is changed
@@ -345,7 +346,7 @@ class ChangeBinder:
             stored.scope.relations[0].system = [("xmax", change)]
         others = [relation for relation in scope.relations if relation.table != table.id or relation.alias != alias]
         binder = ExpressionBinder(self.queries, Scope([*stored.scope.relations, *others]), c.RETURNING)
-        pairs = [pair for target in body["returningList"] for pair in self.queries.select_item(target, binder)]
+        pairs = [pair for target in body["returningList"] for pair in select_item(target, binder)]
         items = [plan.Item(self.builder.column(value.type, name), value)
                  for name, value in ((name, self.builder.settle(value)) for name, value in pairs)]
         return plan.Returning(tuple(name for name, _ in pairs), tuple(items), columns)

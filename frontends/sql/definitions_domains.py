@@ -1,4 +1,4 @@
-"""CREATE DOMAIN, ALTER DOMAIN and DROP DOMAIN, and values of a domain in expressions."""
+"""CREATE DOMAIN, ALTER DOMAIN and DROP DOMAIN."""
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -10,10 +10,8 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import VALUE_ID, Check, Domain
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure, UndefinedObject
-from phantomdb.core.query.planning.rewrite import transform
-from phantomdb.core.values import BOOL, Type
+from phantomdb.core.values import Type
 from phantomdb.frontends.sql import definitions_expressions as x
 from phantomdb.frontends.sql.datatypes import domain_of, type_of
 from phantomdb.frontends.sql.definitions_columns import check_collation
@@ -117,18 +115,3 @@ def find_domain(work: Work, path: list[str]) -> Domain:
     if domain is None:
         raise UndefinedObject(f'type "{".".join(path)}" does not exist')
     return domain
-
-
-def as_domain(builder: Builder, value: plan.Expression, domain: Domain) -> plan.Expression:
-    """`value`, which has the domain's base type, checked against the conditions of the domain."""
-    def substituted(part: object) -> object:
-        return value if isinstance(part, plan.Column) and part.id == VALUE_ID else part
-
-    conditions = [(f'value for domain {domain.name} violates check constraint "{check.name}"',
-                   transform(check.condition.bound, substituted)) for check in domain.checks]
-    if not domain.is_nullable:
-        conditions.append((f"domain {domain.name} does not allow null values",
-                           plan.Call(BOOL, "is not null", (value,))))
-    for message, condition in conditions:
-        value = builder.call("under condition", [value, condition, builder.literal(message)])
-    return value

@@ -20,13 +20,13 @@ from phantomdb.core.query.functions.registry import Volatility, overloads, resol
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.rows.evaluate import compile_expression, is_immutable_cast
 from phantomdb.core.values import ANY, Kind, Type, Value
+from phantomdb.frontends.sql.binders import BaseQueryBinder
 from phantomdb.frontends.sql.clauses import Clause
 from phantomdb.frontends.sql.expressions import ExpressionBinder
 from phantomdb.frontends.sql.scope import Relation, Scope
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.definitions_nodes import Written
-    from phantomdb.frontends.sql.queries import QueryBinder
 
 DEFAULT = Clause("DEFAULT expressions", subqueries=False)
 CHECK = Clause("check constraints", subqueries=False)
@@ -67,7 +67,7 @@ def plan_column(column: Column) -> plan.Column:
     return plan.Column(column.type, column.id, column.name)
 
 
-def default(queries: QueryBinder, written: Written, type_: Type, name: str, columns: Columns) -> StoredExpression:
+def default(queries: BaseQueryBinder, written: Written, type_: Type, name: str, columns: Columns) -> StoredExpression:
     """DEFAULT of column `name`. FeatureNotSupported, DatatypeMismatch, and all that binding raises."""
     bound = _bound(queries, written, columns, DEFAULT)
     _check(bound, written, DEFAULT)
@@ -77,14 +77,14 @@ def default(queries: QueryBinder, written: Written, type_: Type, name: str, colu
     return StoredExpression(written.text, queries.builder.assign(bound, type_, name, written.position))
 
 
-def generated(queries: QueryBinder, written: Written, type_: Type, name: str, columns: Columns) -> StoredExpression:
+def generated(queries: BaseQueryBinder, written: Written, type_: Type, name: str, columns: Columns) -> StoredExpression:
     """GENERATED ALWAYS AS (...) STORED. FeatureNotSupported, InvalidDefinition, DatatypeMismatch."""
     bound = queries.builder.assign(_bound(queries, written, columns, GENERATED), type_, name, written.position)
     _check(bound, written, GENERATED)
     return StoredExpression(written.text, bound)
 
 
-def condition(queries: QueryBinder, written: Written, columns: Columns, clause: Clause) -> StoredExpression:
+def condition(queries: BaseQueryBinder, written: Written, columns: Columns, clause: Clause) -> StoredExpression:
     """CHECK (...), or WHERE of an index. FeatureNotSupported, InvalidDefinition, DatatypeMismatch."""
     word = "CHECK" if clause is CHECK else "WHERE"
     bound = queries.builder.condition(_bound(queries, written, columns, clause), word, written.position)
@@ -92,14 +92,14 @@ def condition(queries: QueryBinder, written: Written, columns: Columns, clause: 
     return StoredExpression(written.text, bound)
 
 
-def indexed(queries: QueryBinder, written: Written, columns: Columns) -> StoredExpression:
+def indexed(queries: BaseQueryBinder, written: Written, columns: Columns) -> StoredExpression:
     """An expression of an index. FeatureNotSupported, InvalidDefinition."""
     bound = queries.builder.settle(_bound(queries, written, columns, INDEX))
     _check(bound, written, INDEX)
     return StoredExpression(written.text, bound)
 
 
-def converted(queries: QueryBinder, written: Written, columns: Columns) -> StoredExpression:
+def converted(queries: BaseQueryBinder, written: Written, columns: Columns) -> StoredExpression:
     """USING of ALTER COLUMN TYPE. FeatureNotSupported, and all that binding raises."""
     bound = queries.builder.settle(_bound(queries, written, columns, USING))
     _check(bound, written, USING)
@@ -138,7 +138,7 @@ def _is_stable_there(part: object) -> bool:
         argument.type.kind in _WRITTEN_BY_SETTINGS for argument in part.arguments))
 
 
-def _bound(queries: QueryBinder, written: Written, columns: Columns, clause: Clause) -> plan.Expression:
+def _bound(queries: BaseQueryBinder, written: Written, columns: Columns, clause: Clause) -> plan.Expression:
     return ExpressionBinder(queries, columns.scope, clause).bind(written.node)
 
 

@@ -15,11 +15,11 @@ from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.query import plan
+from phantomdb.frontends.sql.binders import BaseQueryBinder
 from phantomdb.frontends.sql.names import Names
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.parse import Statement
-    from phantomdb.frontends.sql.queries import QueryBinder
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +67,7 @@ class Definition:
 class Work:
     """One definition while it is bound."""
 
-    def __init__(self, queries: QueryBinder, statement: Statement, tag: str) -> None:
+    def __init__(self, queries: BaseQueryBinder, statement: Statement, tag: str) -> None:
         self.queries, self.statement, self.names = queries, statement, queries.names
         self.definition = Definition(tag)
 

@@ -5,7 +5,6 @@ form (a longer varchar, bigint for integer, ...). It binds the default, checks a
 new type. It fails if a view or a generated column uses the column. """
 from __future__ import annotations
 
-
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog import alteration
 from phantomdb.core.catalog.catalog import Catalog
@@ -17,12 +16,12 @@ from phantomdb.core.catalog.work import Change
 from phantomdb.core.query.errors import DatatypeMismatch, DependentObjects, QueryError, UndefinedObject
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql import definitions_expressions as x
+from phantomdb.frontends.sql.binders import BaseQueryBinder
 from phantomdb.frontends.sql.datatypes import domain_of, is_serial, name_of_type, type_of
 from phantomdb.frontends.sql.definitions_columns import check_collation
 from phantomdb.frontends.sql.definitions_nodes import Written, column_of, only
 from phantomdb.frontends.sql.definitions_steps import Work
 from phantomdb.frontends.sql.parse import Node
-from phantomdb.frontends.sql.queries import QueryBinder
 
 
 def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node) -> Change:
@@ -81,7 +80,7 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node)
     return change._replace(catalog=checked.catalog, work=(*change.work, *checked.work))
 
 
-def _default(queries: QueryBinder, column: Column, type_: Type) -> StoredExpression | None:
+def _default(queries: BaseQueryBinder, column: Column, type_: Type) -> StoredExpression | None:
     if column.default is None:
         return None
     try:
@@ -92,7 +91,7 @@ def _default(queries: QueryBinder, column: Column, type_: Type) -> StoredExpress
     return StoredExpression(column.default.text, bound)
 
 
-def _conversion(queries: QueryBinder, table: Table, column: Column, type_: Type, using: Written | None
+def _conversion(queries: BaseQueryBinder, table: Table, column: Column, type_: Type, using: Written | None
                 ) -> StoredExpression:
     """The new value of the column, over the old columns of the row."""
     builder = queries.builder

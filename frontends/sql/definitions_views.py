@@ -12,6 +12,7 @@ from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import (
     DependentObjects, FeatureNotSupported, InvalidColumnReference, InvalidParameterValue, QueryError,
 )
+from phantomdb.frontends.sql.binders import BaseQueryBinder
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, only, option_text, options
 from phantomdb.frontends.sql.definitions_steps import Work
 from phantomdb.frontends.sql.definitions_tables import free_name
@@ -72,7 +73,7 @@ def _check_option(work: Work, node: Node) -> str:
     return option
 
 
-def view_definition(queries: QueryBinder, name: str, columns: list[str], node: Node, text: str) -> d.ViewDefinition:
+def view_definition(queries: BaseQueryBinder, name: str, columns: list[str], node: Node, text: str) -> d.ViewDefinition:
     """InvalidColumnReference, and all errors of queries."""
     names = queries.names
     used, names.used = names.used, set()

@@ -6,50 +6,40 @@ columns. `Clause` says whether they are allowed. calls.py binds calls.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
 
+from phantomdb.core.catalog.objects import VALUE_ID, Domain
 from phantomdb.core.query import plan
-from phantomdb.core.query.builder import COMPARISONS, Builder, is_untyped
+from phantomdb.core.query.builder import COMPARISONS, is_untyped
 from phantomdb.core.query.errors import (
     DatatypeMismatch, FeatureNotSupported, IndeterminateDatatype, QueryError, SyntaxFailure, UndefinedColumn,
 )
+from phantomdb.core.query.planning.rewrite import transform
 from phantomdb.core.query.values.coercion import without_parameters
 from phantomdb.core.query.values.numbers import read_numeric
 from phantomdb.core.values import ANY, BIGINT, BIT, BOOL, INT, JSON, TEXT, Kind, array
 from phantomdb.frontends.sql import calls
-from phantomdb.frontends.sql.clauses import Clause
+from phantomdb.frontends.sql.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.datatypes import NAMED_OBJECTS, domain_of, modifiers_of, name_of_type, type_of
 from phantomdb.frontends.sql.intervals import with_fields
 from phantomdb.frontends.sql.parse import Node, kind_of, location_of, names_of, part, text_of
 from phantomdb.frontends.sql.rows import RowBinder, parts_of
-from phantomdb.frontends.sql.scope import Relation, Scope
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.queries import QueryBinder
+from phantomdb.frontends.sql.scope import Relation
+from phantomdb.frontends.sql.set_returning import record_columns
+from phantomdb.frontends.sql.steps import step_value
 
 _PREFIXES = {"-": "negate"}
 _MATCHES = {"AEXPR_LIKE": "like", "AEXPR_ILIKE": "ilike", "AEXPR_SIMILAR": "similar to"}
 _COLLATIONS = ("C", "POSIX", "default", "ucs_basic")
 
 
-class ExpressionBinder:
-    """Binds expressions of one query level. `windows`: WINDOW name AS (...)."""
-
-    def __init__(self, queries: QueryBinder, scope: Scope, clause: Clause, windows: dict[str, Node] | None = None
-                 ) -> None:
-        self.queries, self.scope, self.clause = queries, scope, clause
-        self.builder: Builder = queries.builder
-        self.windows = windows or {}
+class ExpressionBinder(BaseExpressionBinder):
+    """Binds expressions of one query level."""
 
     @property
     def rows(self) -> RowBinder:
         return RowBinder(self)
 
-    def within(self, clause: Clause) -> ExpressionBinder:
-        return ExpressionBinder(self.queries, self.scope, clause, self.windows)
-
     def bind(self, node: Node) -> plan.Expression:
-        """The expression; its literal may still be untyped."""
         kind, body = part(node)
         method = _METHODS.get(kind)
         try:
@@ -60,15 +50,6 @@ class ExpressionBinder:
             if error.position is None:
                 error.position = location_of(node)
             raise
-
-    def settled(self, node: Node) -> plan.Expression:
-        return self.builder.settle(self.bind(node))
-
-    def condition(self, node: Node) -> plan.Expression:
-        return self.builder.condition(self.bind(node), self.clause.name, location_of(node))
-
-    def bind_all(self, nodes: Sequence[Node]) -> list[plan.Expression]:
-        return [self.bind(node) for node in nodes]
 
     # ---------------------------------------------------------------- leaves
 
@@ -258,8 +239,21 @@ class ExpressionBinder:
             value = self.builder.call(function, [value], position)       # 'item'::regclass::text gives the name
         value = self.builder.cast(value, target, position=position)
         if (domain := domain_of(type_name, self.queries.names)) is not None:
-            from phantomdb.frontends.sql.definitions_domains import as_domain
-            return as_domain(self.builder, value, domain)
+            return self._as_domain(value, domain)
+        return value
+
+    def _as_domain(self, value: plan.Expression, domain: Domain) -> plan.Expression:
+        """`value`, which has the domain's base type, checked against the conditions of the domain."""
+        def substituted(part: object) -> object:
+            return value if isinstance(part, plan.Column) and part.id == VALUE_ID else part
+
+        conditions = [(f'value for domain {domain.name} violates check constraint "{check.name}"',
+                       transform(check.condition.bound, substituted)) for check in domain.checks]
+        if not domain.is_nullable:
+            conditions.append((f"domain {domain.name} does not allow null values",
+                               plan.Call(BOOL, "is not null", (value,))))
+        for message, condition in conditions:
+            value = self.builder.call("under condition", [value, condition, self.builder.literal(message)])
         return value
 
     def _array(self, body: Node) -> plan.Expression:
@@ -299,7 +293,7 @@ class ExpressionBinder:
             value = self.scope.resolve([names[0], text_of(first)], body["arg"]["ColumnRef"].get("location"))
             assert isinstance(value, plan.Expression)
             return self.subscripted(value, body["indirection"][1:])
-        if "String" in first and (columns := self.queries.record_columns(self, body["arg"])) is not None:
+        if "String" in first and (columns := record_columns(self, body["arg"])) is not None:
             if (column := dict(columns).get(text_of(first))) is None:
                 raise UndefinedColumn(f'column "{text_of(first)}" not found in data type record', column=text_of(first))
             return self.subscripted(column, body["indirection"][1:])
@@ -349,10 +343,10 @@ class ExpressionBinder:
         kind, query = body["subLinkType"], body["subselect"]
         if "lockingClause" in query["SelectStmt"] and "operName" not in body:
             if kind == "EXPR_SUBLINK":
-                return self.queries.steps.value(self.queries, query, is_array=False)
+                return step_value(self.queries, query, is_array=False)
             if kind == "ANY_SUBLINK" and parts_of(body["testexpr"]) is None:
                 return self.builder.call("= any", [
-                    self.bind(body["testexpr"]), self.queries.steps.value(self.queries, query, is_array=True)],
+                    self.bind(body["testexpr"]), step_value(self.queries, query, is_array=True)],
                     body.get("location"))
         if kind in ("ANY_SUBLINK", "ALL_SUBLINK"):
             operator = names_of(body["operName"])[-1] if "operName" in body else "="
@@ -367,21 +361,6 @@ class ExpressionBinder:
             bound = self.queries.settled(bound)
             return plan.Subquery(array(bound.columns[0].type), plan.SubqueryKind.ARRAY, bound.plan, bound.columns)
         return plan.Subquery(bound.columns[0].type, plan.SubqueryKind.SCALAR, bound.plan, bound.columns)
-
-    def sort_key(self, node: Node, expression: plan.Expression | None = None) -> plan.SortKey:
-        """An item of ORDER BY; `expression`: its value, if that is bound already."""
-        body = node["SortBy"]
-        if expression is None:
-            expression = self.settled(body["node"])
-        is_descending = body["sortby_dir"] == "SORTBY_DESC"
-        if body["sortby_dir"] == "SORTBY_USING":
-            operator = names_of(body["useOp"])[-1]
-            if operator not in ("<", ">"):
-                raise FeatureNotSupported(f"ORDER BY ... USING {operator}", position=body.get("location"))
-            is_descending = operator == ">"
-        nulls = body["sortby_nulls"]
-        return plan.SortKey(expression, is_descending,
-                            is_descending if nulls == "SORTBY_NULLS_DEFAULT" else nulls == "SORTBY_NULLS_FIRST")
 
 
 _LIKES = {"~~": "like", "~~*": "ilike", "!~~": "not like", "!~~*": "not ilike"}

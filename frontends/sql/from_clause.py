@@ -3,7 +3,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
@@ -14,19 +13,17 @@ from phantomdb.core.query.errors import (
 )
 from phantomdb.core.query.functions.registry import FunctionKind
 from phantomdb.core.query.planning.facts import facts
-from phantomdb.core.query.planning.rewrite import outputs, transform
+from phantomdb.core.query.planning.rewrite import outputs, renumbered, transform
 from phantomdb.core.values import BIGINT, BYTES, DOUBLE, Kind
 from phantomdb.frontends.sql import clauses as c
 from phantomdb.frontends.sql import collections, record_sets
+from phantomdb.frontends.sql.binders import BaseQueryBinder, CommonTable
 from phantomdb.frontends.sql.expressions import ExpressionBinder
 from phantomdb.frontends.sql.functions import bind_rows, functions_named
 from phantomdb.frontends.sql.output_names import output_name
 from phantomdb.frontends.sql.parse import Node, kind_of, location_of, names_of, part, text_of
 from phantomdb.frontends.sql.scope import NamedColumns, Relation, Scope
-from phantomdb.frontends.sql.steps import CommonTable, is_step
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.queries import QueryBinder
+from phantomdb.frontends.sql.steps import is_step, step_table
 
 _JOINS = {"JOIN_INNER": plan.JoinKind.INNER, "JOIN_LEFT": plan.JoinKind.LEFT, "JOIN_RIGHT": plan.JoinKind.RIGHT,
           "JOIN_FULL": plan.JoinKind.FULL}
@@ -46,7 +43,7 @@ class FromItem:
 class FromBinder:
     """Binds the FROM of one SELECT. `outer`: the scope around the SELECT."""
 
-    def __init__(self, queries: QueryBinder, outer: Scope | None) -> None:
+    def __init__(self, queries: BaseQueryBinder, outer: Scope | None) -> None:
         self.queries, self.outer = queries, outer
         self.builder = queries.builder
 
@@ -144,8 +141,7 @@ class FromBinder:
         if kind == "JoinExpr":
             return self._joined(body, before)
         if kind == "RangeSubselect" and is_step(body["subquery"]):
-            return self._rename(self._common(self.queries.steps.table(self.queries, body["subquery"]), ""),
-                                body.get("alias"))
+            return self._rename(self._common(step_table(self.queries, body["subquery"]), ""), body.get("alias"))
         if kind == "RangeSubselect":
             outer = self.outer
             if body.get("lateral"):
@@ -179,7 +175,7 @@ class FromBinder:
         if database and database != self.queries.names.database.name:
             raise FeatureNotSupported(f"cross-database references are not implemented: {database}.{schema}.{name}",
                                       position=position)
-        moment = self.queries.moment(position)
+        moment = bind_moment(self.queries, position)
         if not schema and (common := self.queries.common_table(name)) is not None:
             item = self._common(common, name)
         elif schema in _PG_SCHEMAS or (
@@ -229,7 +225,7 @@ class FromBinder:
         return self.queries.names.catalog.schema_by_id(relation.schema).name if alias == relation.name else ""
 
     def _view(self, view: View) -> FromItem:
-        query = self.queries.stored_query(view.query)
+        query = renumbered(view.query, self.builder.column, self.queries.new_table)
         relation = Relation(view.name, list(zip(view.column_names, query.columns, strict=True)),
                             self._schema(view, view.name))
         return FromItem(query.plan, Scope([relation], self.outer))
@@ -338,6 +334,12 @@ class FromBinder:
         for index, name in enumerate(names):
             relation.columns[index] = (name, relation.columns[index][1])
         return item
+
+
+def bind_moment(queries: BaseQueryBinder, location: int | None) -> plan.Expression | None:
+    """AS OF SYSTEM TIME after the name of a table."""
+    node = queries.as_of.pop(location, None) if location is not None else None
+    return None if node is None else ExpressionBinder(queries, Scope(), c.AS_OF).bind(node)
 
 
 def _may_look_left(node: Node) -> bool:

@@ -505,8 +505,8 @@ class SqlSession:
             if queries.calls_blocks:
                 from phantomdb.frontends.sql.functions import with_rights
                 bound = with_rights(bound)
-            if queries.steps.steps:
-                bound = plan.Steps(tuple(queries.steps.steps), bound)
+            if queries.steps:
+                bound = plan.Steps(tuple(queries.steps), bound)
         except GroupingError:
             if same or not _equal_parameters(statement.parameters, parameters):
                 raise

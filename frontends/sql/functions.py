@@ -20,12 +20,11 @@ from phantomdb.core.query.planning.rewrite import transform, walk
 from phantomdb.core.query.values.coercion import Context, can_cast, same_shape
 from phantomdb.core.values import BIGINT, BOOL, row
 from phantomdb.frontends.sql import clauses as c
+from phantomdb.frontends.sql.binders import BaseExpressionBinder, BaseQueryBinder
 from phantomdb.frontends.sql.parse import Node, Statement, split
 
 if TYPE_CHECKING:
-    from phantomdb.frontends.sql.expressions import ExpressionBinder
     from phantomdb.frontends.sql.names import Names
-    from phantomdb.frontends.sql.queries import QueryBinder
 
 _EXPRESSION = {"targetList", "limitOption", "op"}            # of a SelectStmt that is nothing but a SELECT list
 
@@ -36,7 +35,7 @@ def functions_named(names: Names, path: Sequence[str]) -> list[Function]:
     return [item for number in names.path(".".join(schema)) for item in names.catalog.functions(number, name)]
 
 
-def bind_function(binder: ExpressionBinder, path: list[str], nodes: list[Node], position: int | None
+def bind_function(binder: BaseExpressionBinder, path: list[str], nodes: list[Node], position: int | None
                   ) -> plan.Expression | None:
     """A call that gives one value; None: there is no function of that name. UndefinedFunction, FeatureNotSupported."""
     functions = functions_named(binder.queries.names, path)
@@ -66,7 +65,7 @@ def bind_function(binder: ExpressionBinder, path: list[str], nodes: list[Node], 
     return value
 
 
-def bind_rows(binder: ExpressionBinder, path: list[str], nodes: list[Node], alias: str, position: int | None
+def bind_rows(binder: BaseExpressionBinder, path: list[str], nodes: list[Node], alias: str, position: int | None
               ) -> tuple[plan.Node, list[tuple[str, plan.Expression]]] | None:
     """The rows of a function in FROM, and its columns; None: no function of that name gives rows."""
     functions = functions_named(binder.queries.names, path)
@@ -93,7 +92,7 @@ def bind_rows(binder: ExpressionBinder, path: list[str], nodes: list[Node], alia
 _CALLS = {"call routine", "routine rows"}
 
 
-def _require_immutable(binder: ExpressionBinder, function: Function, position: int | None) -> None:
+def _require_immutable(binder: BaseExpressionBinder, function: Function, position: int | None) -> None:
     """InvalidObjectDefinition. What a function in LANGUAGE sql says is looked at itself."""
     if function.block and function.volatility != "immutable" and binder.clause.name.startswith("index"):
         raise InvalidObjectDefinition(f"functions in {binder.clause.name.removesuffix('s')} must be marked IMMUTABLE",
@@ -134,7 +133,7 @@ def with_rights(statement: Any) -> Any:
 
 # -------------------------------------------------------------------- which function, with which arguments
 
-def chosen(binder: ExpressionBinder, candidates: list[Function], nodes: list[Node], position: int | None
+def chosen(binder: BaseExpressionBinder, candidates: list[Function], nodes: list[Node], position: int | None
             ) -> tuple[Function, list[plan.Expression]]:
     arguments = [(node.get("NamedArgExpr", {}).get("name", ""), binder.bind(node["NamedArgExpr"]["arg"]
                                                                             if "NamedArgExpr" in node else node))
@@ -175,7 +174,7 @@ def _rank(function: Function, arguments: list[tuple[str, plan.Expression]]) -> i
 
 # -------------------------------------------------------------------- the body
 
-def _value(binder: ExpressionBinder, function: Function, arguments: list[plan.Expression]) -> plan.Expression:
+def _value(binder: BaseExpressionBinder, function: Function, arguments: list[plan.Expression]) -> plan.Expression:
     queries, body = binder.queries, body_of(function.text)
     node = body.node["SelectStmt"]
     if node.keys() <= _EXPRESSION and len(node["targetList"]) == 1 and not _are_volatile(arguments):
@@ -193,7 +192,7 @@ def _value(binder: ExpressionBinder, function: Function, arguments: list[plan.Ex
     return plan.Subquery(function.result, plan.SubqueryKind.SCALAR, _first(node_), (column,))
 
 
-def _query(queries: QueryBinder, function: Function, arguments: list[plan.Expression]) -> plan.Query:
+def _query(queries: BaseQueryBinder, function: Function, arguments: list[plan.Expression]) -> plan.Query:
     """The rows that the body gives."""
     before: plan.Node | None = None
     if _are_volatile(arguments):                             # each of them is computed once
@@ -228,7 +227,7 @@ def body_of(text: str) -> Statement:
     return statements[0]
 
 
-def check_body(queries: QueryBinder, function: Function) -> None:
+def check_body(queries: BaseQueryBinder, function: Function) -> None:
     """Raises all errors that a call would raise."""
     arguments: list[plan.Expression] = [queries.builder.column(parameter.type, parameter.name)
                                         for parameter in function.parameters]

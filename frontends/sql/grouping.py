@@ -12,7 +12,7 @@ table is grouped by its whole primary key: it depends on that key, and becomes a
 from __future__ import annotations
 
 from itertools import product
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.query import plan
@@ -20,13 +20,13 @@ from phantomdb.core.query.errors import GroupingError, StatementTooComplex
 from phantomdb.core.query.planning.rewrite import references, substitute, walk
 from phantomdb.core.values import INT
 from phantomdb.frontends.sql import clauses as c
+from phantomdb.frontends.sql.binders import BaseQueryBinder
 from phantomdb.frontends.sql.computed import ComputedColumns
 from phantomdb.frontends.sql.expressions import ExpressionBinder
+from phantomdb.frontends.sql.from_clause import FromItem
 from phantomdb.frontends.sql.parse import Node, location_of, part, text_of
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.from_clause import FromItem
-    from phantomdb.frontends.sql.queries import QueryBinder
+from phantomdb.frontends.sql.select_list import referenced_item
+from phantomdb.frontends.sql.set_returning import in_step
 
 MAX_GROUPING_SETS = 4096
 MAX_CUBE = 12
@@ -35,7 +35,7 @@ MAX_CUBE = 12
 class Grouping:
     """The grouping of one SELECT."""
 
-    def __init__(self, queries: QueryBinder, source: FromItem, clause: list[Node], is_distinct: bool,
+    def __init__(self, queries: BaseQueryBinder, source: FromItem, clause: list[Node], is_distinct: bool,
                  items: list[tuple[str, plan.Expression]], having: plan.Expression | None) -> None:
         self.queries, self.builder, self.source, self.having = queries, queries.builder, source, having
         self.clause, self.is_distinct, self.items = clause, is_distinct, items
@@ -60,7 +60,6 @@ class Grouping:
         grouped = [function for function in functions if function.columns[0].id in used]
         if not grouped:
             return tree
-        from phantomdb.frontends.sql.queries import in_step
         functions[:] = [function for function in functions if function not in grouped]
         self._own |= {function.columns[0].id for function in grouped}
         return plan.Join(plan.JoinKind.CROSS, tree, in_step(grouped), is_lateral=True)
@@ -152,7 +151,7 @@ class Grouping:
         """An input column, or else the number or name of an output, or else an expression."""
         kind, body = part(node)
         if kind == "A_Const" and "ival" in body:
-            value = self.queries.output(node, self.items, "GROUP BY")
+            value = referenced_item(node, self.items, "GROUP BY")
             if value is not None:
                 return value
         if kind == "ColumnRef" and len(body["fields"]) == 1:

@@ -5,20 +5,16 @@
 """
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import UndefinedFunction
+from phantomdb.frontends.sql.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.parse import Node
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.expressions import ExpressionBinder
 
 HYPOTHETICAL = {"rank", "dense_rank", "percent_rank", "cume_dist"}
 _ONE = {"A_Const": {"ival": {"ival": 1}}}
 
 
-def bind_hypothetical(binder: ExpressionBinder, name: str, arguments: list[Node], body: Node) -> plan.Expression:
+def bind_hypothetical(binder: BaseExpressionBinder, name: str, arguments: list[Node], body: Node) -> plan.Expression:
     """Binds the nodes that the parser would make of an expression with these counts."""
     keys = [item["SortBy"] for item in body["agg_order"]]
     if len(keys) != len(arguments):

@@ -5,15 +5,12 @@ The last field names what a number without a unit means, and cuts off what is sm
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING
 
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported
 from phantomdb.core.values import INTERVAL, TEXT
+from phantomdb.frontends.sql.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.parse import Node
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.expressions import ExpressionBinder
 
 # PostgreSQL's bits of the fields, the smaller field first: its parser gives their sum.
 _FIELDS = {1 << 12: "second", 1 << 11: "minute", 1 << 10: "hour", 1 << 3: "day", 1 << 1: "month", 1 << 2: "year"}
@@ -28,7 +25,7 @@ def last_field(modifiers: list[int], position: int | None = None) -> str:
     return next((name for bit, name in _FIELDS.items() if modifiers and modifiers[0] & bit), "second")
 
 
-def with_fields(binder: ExpressionBinder, argument: Node, modifiers: list[int], position: int | None
+def with_fields(binder: BaseExpressionBinder, argument: Node, modifiers: list[int], position: int | None
                 ) -> plan.Expression:
     """The argument of a cast to an interval of some fields."""
     field = last_field(modifiers, position)

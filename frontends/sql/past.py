@@ -11,6 +11,7 @@ from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.tables.rows import utc_now
 from phantomdb.core.values import Type
+from phantomdb.frontends.sql.from_clause import bind_moment
 from phantomdb.frontends.sql.names import Names
 from phantomdb.frontends.sql.queries import QueryBinder
 
@@ -29,7 +30,7 @@ def catalogs(session: Session, statement: Statement, types: Sequence[Type], valu
     by_location: dict[int, Catalog] = {}
     with context.use(context.StatementContext(timezone=session.scope[1])):
         for location in statement.as_of:
-            moment = queries.moment(location)
+            moment = bind_moment(queries, location)
             assert moment is not None
             value = compile_expression(moment, {}, EvaluationContext(values))(())
             timestamp = past_timestamp(value, now, session.engine.store)

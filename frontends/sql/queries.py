@@ -8,114 +8,48 @@ are known, `Grouping` puts columns of the Aggregate where the aggregates and the
 """
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any
+from collections.abc import Sequence
+from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder, is_untyped, type_of_all
+from phantomdb.core.query.builder import is_untyped, type_of_all
 from phantomdb.core.query.errors import (
-    AmbiguousColumn, DatatypeMismatch, DuplicateAlias, FeatureNotSupported, InvalidColumnReference, QueryError,
-    StatementTooComplex, SyntaxFailure, UndefinedObject, UndefinedTable, WindowingError,
+    DatatypeMismatch, DuplicateAlias, FeatureNotSupported, InvalidColumnReference, QueryError, SyntaxFailure,
 )
-from phantomdb.core.query.planning.rewrite import outputs, renumbered, substitute
-from phantomdb.core.values import BIGINT, NUMERIC, Kind, Type, array
+from phantomdb.core.query.planning.rewrite import outputs
+from phantomdb.core.values import BIGINT, NUMERIC, Kind, Type
 from phantomdb.frontends.sql import clauses as c
-from phantomdb.frontends.sql.computed import ComputedColumns
+from phantomdb.frontends.sql.binders import BaseQueryBinder
 from phantomdb.frontends.sql.expressions import ExpressionBinder
-from phantomdb.frontends.sql.frames import IS_SPELLED_OUT, bind_frame
 from phantomdb.frontends.sql.from_clause import FromBinder
 from phantomdb.frontends.sql.grouping import Grouping
 from phantomdb.frontends.sql.locks import bind_locks
-from phantomdb.frontends.sql.output_names import output_name
-from phantomdb.frontends.sql.parse import Node, kind_of, location_of, names_of, part, text_of
-from phantomdb.frontends.sql.scope import Relation, Scope
-from phantomdb.frontends.sql.steps import CommonTable, StepBinder, is_step
-
-if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Function
-    from phantomdb.frontends.sql.names import Names
-    from phantomdb.frontends.sql.parse import Statement
+from phantomdb.frontends.sql.parse import Node, location_of, names_of, part
+from phantomdb.frontends.sql.scope import NamedColumns, Relation, Scope
+from phantomdb.frontends.sql.select_list import referenced_item, select_item
+from phantomdb.frontends.sql.set_returning import in_step
+from phantomdb.frontends.sql.steps import is_step, step_table
+from phantomdb.frontends.sql.windows import extract_windows
 
 _SET_KINDS = {"SETOP_UNION": plan.SetKind.UNION, "SETOP_INTERSECT": plan.SetKind.INTERSECT,
               "SETOP_EXCEPT": plan.SetKind.EXCEPT}
 _MODIFIERS = ("sortClause", "limitCount", "limitOffset", "withClause", "lockingClause")
 _MATERIALIZED = {"CTEMaterializeAlways": True, "CTEMaterializeNever": False}
-MAX_CALLS = 16                           # of functions that call functions
-Items = list[tuple[str, plan.Expression]]                    # of a SELECT list: (name, expression)
 
 
-class QueryBinder:
-    """Binds the queries of one statement. `as_of`: its moments, by the locations of the tables' names."""
-
-    def __init__(self, builder: Builder, names: Names, as_of: dict[int, Node] | None = None, *,
-                 may_have_steps: bool = False) -> None:
-        self.builder, self.names = builder, names
-        self.steps = StepBinder(are_allowed=may_have_steps)
-        self.as_of = dict(as_of or {})
-        self.past: dict[int, Names] = {}                     # by the locations of AS OF: names at that moment
-        self.common: list[dict[str, CommonTable]] = []       # WITH, innermost last
-        self.untyped: dict[int, plan.Literal | plan.Parameter] = {}  # output columns that were quoted literals
-        self.asks_system_columns = False                     # the text names ctid or xmax
-        self.arguments: dict[int, plan.Expression] = {}      # what $1, $2, ... are in the body of a function
-        self.calls_blocks = False                            # a function that runs statements
-        self.checks_functions = True                         # when they are created: check_function_bodies
-        self._calls = 0                                      # of functions, one inside another
-        self._last_table = 0
-        self._pending: list[list[plan.TableFunction]] = []   # set-returning calls of the SELECT lists being bound
-
-    def new_table(self) -> int:
-        self._last_table += 1
-        return self._last_table
-
-    @contextmanager
-    def calling(self, function: Function, arguments: Sequence[plan.Expression], body: Statement) -> Iterator[Scope]:
-        """Binds the body of a function, which knows its parameters and nothing of the statement around the call.
-        StatementTooComplex."""
-        if self._calls >= MAX_CALLS:
-            raise StatementTooComplex(f"functions call each other more than {MAX_CALLS} deep")
-        before = self.common, self.arguments, self.as_of, self.past
-        self.common, self.as_of, self.past = [], dict(body.as_of), {}
-        self.arguments = {number: arguments[key] for number, key in enumerate(body.parameters, 1)
-                          if isinstance(key, int) and key < len(arguments)}
-        self._calls += 1
-        try:
-            yield Scope([Relation(function.name, [(parameter.name, value) for parameter, value
-                                                  in zip(function.parameters, arguments, strict=True)
-                                                  if parameter.name])])
-        finally:
-            self.common, self.arguments, self.as_of, self.past = before
-            self._calls -= 1
-
-    # ---------------------------------------------------------------- entries
+class QueryBinder(BaseQueryBinder):
+    """Binds the queries of one statement."""
 
     def bind(self, node: Node, outer: Scope | None = None, *, may_lock: bool = False) -> plan.Query:
-        """A SelectStmt: SELECT, VALUES, UNION, TABLE. `may_lock`: it may say FOR UPDATE."""
         kind, body = part(node)
         if kind != "SelectStmt":
             raise FeatureNotSupported("INSERT, UPDATE, DELETE and MERGE as a query", position=location_of(node))
         return self._query(body, outer, may_lock=may_lock)
 
-    def subquery(self, node: Node, binder: ExpressionBinder) -> plan.Query:
-        """A query inside an expression; it may name columns of the scope that the expression stands in."""
-        scope = binder.scope
-        before, scope.clause = scope.clause, binder.clause
-        try:
-            return self.bind(node, scope)
-        finally:
-            scope.clause = before
-
-    def moment(self, location: int | None) -> plan.Expression | None:
-        """AS OF SYSTEM TIME after the name of a table."""
-        node = self.as_of.pop(location, None) if location is not None else None
-        return None if node is None else ExpressionBinder(self, Scope(), c.AS_OF).bind(node)
-
-    def require_moments_used(self) -> None:
-        """At the end of a statement: each AS OF has found its table."""
-        for location in self.as_of:
-            raise FeatureNotSupported("AS OF SYSTEM TIME here; it stands behind the name of a table that is read",
-                                      position=location)
+    def change(self, node: Node) -> plan.Change:
+        from phantomdb.frontends.sql.changes import ChangeBinder
+        return ChangeBinder(self).bind(node)
 
     def _query(self, body: Node, outer: Scope | None, *, may_lock: bool = False) -> plan.Query:
         tables, depth = self.common_tables(body.get("withClause"), outer)
@@ -137,8 +71,6 @@ class QueryBinder:
     # ---------------------------------------------------------------- WITH
 
     def common_tables(self, clause: Node | None, outer: Scope | None) -> tuple[list[plan.CommonTable], int]:
-        """(queries of WITH, number of queries around it). Their names are known until the caller cuts `common` back to
-        that number."""
         depth = len(self.common)
         tables: list[plan.CommonTable] = []
         for item in clause["ctes"] if clause is not None else ():
@@ -157,7 +89,7 @@ class QueryBinder:
                 table, shown = self._recursive_table(number, name, names, query["SelectStmt"], outer, body)
             else:
                 if is_step(query):
-                    number, own, types = self.steps.table(self, query)
+                    number, own, types = step_table(self, query)
                     self.common.append({name: (number, self._named_columns(names, own, position), types)})
                     continue
                 bound = self.bind(query, outer)
@@ -240,32 +172,6 @@ class QueryBinder:
                                       right_columns)
         return plan.Query(operation, left.names, columns)
 
-    def converted(self, query: plan.Query, types: Sequence[Type], kept: Sequence[plan.Column] = ()
-                   ) -> tuple[plan.Node, tuple[plan.Column, ...]]:
-        """The query's plan with its columns as `types`, and those of `kept` as they are."""
-        items, columns = [plan.Item(column, column) for column in kept], list[plan.Column]()
-        changed = False
-        for column, type_ in zip(query.columns, types, strict=True):
-            value = self.builder.cast(self.untyped.get(column.id, column), type_, is_explicit=False)
-            if value is column and column not in columns:
-                items.append(plan.Item(column, column))
-                columns.append(column)
-            else:
-                output = self.builder.column(type_, column.name)
-                items.append(plan.Item(output, value))
-                columns.append(output)
-                changed = True
-        return (plan.Project(query.plan, tuple(items)) if changed else query.plan), tuple(columns)
-
-    def settled(self, query: plan.Query) -> plan.Query:
-        """Quoted literals among the outputs become text."""
-        if not any(column.id in self.untyped for column in query.columns):
-            return query
-        types = [self.builder.settle(self.untyped.get(column.id, column)).type for column in query.columns]
-        kept = [lock.key for lock in query.locks.rows] if query.locks is not None else []
-        node, columns = self.converted(query, types, kept)
-        return replace(query, plan=node, columns=columns)
-
     def _values(self, body: Node, outer: Scope | None) -> plan.Query:
         binder = ExpressionBinder(self, Scope(outer=outer), c.VALUES)
         rows = [binder.bind_all(row["List"]["items"]) for row in body["valuesLists"]]
@@ -297,24 +203,24 @@ class QueryBinder:
         locks = bind_locks(self.builder, body.get("lockingClause", []), source)
         tree = plan.Filter(source.plan, where) if where is not None else source.plan
         binder = ExpressionBinder(self, source.scope, c.SELECT, windows)
-        self._pending.append([])
-        items = [item for target in body.get("targetList", ()) for item in self.select_item(target, binder)]
+        self.set_calls.append([])
+        items = [item for target in body.get("targetList", ()) for item in select_item(target, binder)]
         having = None
         if "havingClause" in body:
             having = ExpressionBinder(self, source.scope, c.HAVING, windows).condition(body["havingClause"])
         order = self._order(body.get("sortClause", ()), binder, items)
         distinct = body.get("distinctClause")
-        distinct_on = [binder.builder.settle(value) if (value := self.output(node, items, "DISTINCT ON")) is not None
+        distinct_on = [self.builder.settle(value) if (value := referenced_item(node, items, "DISTINCT ON")) is not None
                        else binder.settled(node) for node in distinct or () if node]
         grouping = Grouping(self, source, body.get("groupClause", []), bool(body.get("groupDistinct")), items, having)
         values = [value for _, value in items]
         ungrouped = tree
-        tree = grouping.bound(tree, self._pending[-1])
-        functions = self._pending.pop()
+        tree = grouping.bound(tree, self.set_calls[-1])
+        functions = self.set_calls.pop()
         tree, (values, order, distinct_on, function_arguments) = grouping.apply(
             tree, (values, order, distinct_on, tuple(function.arguments for function in functions)))
-        tree, (values, order, distinct_on, function_arguments) = self._extract_windows(
-            tree, (values, order, distinct_on, function_arguments))
+        tree, (values, order, distinct_on, function_arguments) = extract_windows(
+            self.builder, tree, (values, order, distinct_on, function_arguments))
         called = [plan.TableFunction(function.name, arguments, function.columns)
                   for function, arguments in zip(functions, function_arguments, strict=True)]
         if called:
@@ -327,55 +233,12 @@ class QueryBinder:
                                      [lock.key for lock in locks.rows] if locks is not None else [])
         return self._limited(plan.Query(tree, names, columns, locks), body)
 
-    def select_item(self, target: Node, binder: ExpressionBinder) -> Items:
-        """An item of a SELECT list; several for `*`."""
-        body = target["ResTarget"]
-        node = body["val"]
-        steps: Sequence[Node] = node["A_Indirection"]["indirection"] if "A_Indirection" in node else ()
-        if len(steps) == 1 and "A_Star" in steps[0] and (
-                columns := self.record_columns(binder, node["A_Indirection"]["arg"])) is not None:
-            return columns
-        fields = node["ColumnRef"]["fields"] if "ColumnRef" in node else ()
-        if not fields or "A_Star" not in fields[-1]:
-            return [(body["name"] if "name" in body else output_name(node), binder.bind(node))]
-        position = node["ColumnRef"].get("location")
-        self.names.fields.are_decisive = True
-        if len(fields) == 1:
-            if not binder.scope.relations:
-                raise SyntaxFailure("SELECT * with no tables specified is not valid", position=position)
-            return list(binder.scope.columns)
-        *schema, alias = names_of(fields[:-1])
-        relation = binder.scope.relation(alias, schema[-1] if schema else "", position)
-        if relation is None:
-            raise UndefinedTable(f'missing FROM-clause entry for table "{alias}"', position=position)
-        return list(relation.columns)
-
-    def _order(self, nodes: Sequence[Node], binder: ExpressionBinder, items: Items) -> list[plan.SortKey]:
+    def _order(self, nodes: Sequence[Node], binder: ExpressionBinder, items: NamedColumns) -> list[plan.SortKey]:
         keys = []
         for node in nodes:
-            value = self.output(node["SortBy"]["node"], items, "ORDER BY")
+            value = referenced_item(node["SortBy"]["node"], items, "ORDER BY")
             keys.append(binder.sort_key(node, None if value is None else self.builder.settle(value)))
         return keys
-
-    @staticmethod
-    def output(node: Node, items: Items, clause: str) -> plan.Expression | None:
-        """What ORDER BY 2 or ORDER BY alias means; None: an expression over the input."""
-        kind, body = part(node)
-        if kind == "A_Const":
-            number: int | None = body["ival"].get("ival", 0) if "ival" in body else None
-            if number is None:
-                raise SyntaxFailure(f"non-integer constant in {clause}", position=body.get("location"))
-            if not 1 <= number <= len(items):
-                raise InvalidColumnReference(f"{clause} position {number} is not in select list",
-                                             position=body.get("location"))
-            return items[number - 1][1]
-        if kind == "ColumnRef" and len(body["fields"]) == 1:
-            name = text_of(body["fields"][0]) if "String" in body["fields"][0] else "*"
-            values = [value for known, value in items if known == name]
-            if values and any(value != values[0] for value in values[1:]):
-                raise AmbiguousColumn(f'{clause} "{name}" is ambiguous', position=body.get("location"))
-            return values[0] if values else None
-        return None
 
     def _finish(self, tree: plan.Node, names: Sequence[str], values: Sequence[plan.Expression],
                 order: Sequence[plan.SortKey], is_distinct: bool, distinct_on: Sequence[plan.Expression],
@@ -448,119 +311,6 @@ class QueryBinder:
             return None
         return self.builder.cast(ExpressionBinder(self, Scope(), c.LIMIT).bind(node), BIGINT, is_explicit=False,
                                  position=location_of(node))
-
-    # ---------------------------------------------------------------- set-returning functions, windows
-
-    def set_returning(self, name: str, arguments: list[plan.Expression], clause: c.Clause, position: int | None
-                      ) -> plan.Expression:
-        """SELECT unnest(a): a lateral join with the function. GROUP BY unnest(a) means the same call."""
-        if (clause is not c.SELECT and clause is not c.GROUP_BY) or not self._pending:
-            raise FeatureNotSupported(f"set-returning functions are not allowed in {clause.name}", position=position)
-        call = self.builder.call(name, arguments, position)
-        if clause is c.GROUP_BY:
-            for known in self._pending[-1]:
-                if (known.name, known.arguments) == (name, call.arguments):
-                    return known.columns[0]
-        column = self.builder.column(call.type, name)
-        self._pending[-1].append(plan.TableFunction(name, call.arguments, (column,)))
-        return column
-
-    def record_columns(self, binder: ExpressionBinder, node: Node) -> Items | None:
-        """SELECT (jsonb_each(a)).*: the columns of a function whose rows have several. None: it is not such a call."""
-        if kind_of(node) != "FuncCall" or binder.clause is not c.SELECT or not self._pending:
-            return None
-        from phantomdb.core.query.functions.registry import FunctionKind, resolve
-        body = node["FuncCall"]
-        name, nodes = names_of(body["funcname"])[-1], body.get("args", [])
-        if self.builder.kind_of(name, len(nodes)) is not FunctionKind.TABLE:
-            return None
-        call = self.builder.call(name, binder.bind_all(nodes), body.get("location"))
-        columns = resolve(name, [argument.type for argument in call.arguments]).overload.columns
-        if not columns:
-            return None
-        for known in self._pending[-1]:                      # (f(a)).x and (f(a)).y share their rows
-            if (known.name, known.arguments) == (name, call.arguments):
-                return [(column.name, column) for column in known.columns]
-        results = tuple([self.builder.column(type_, column) for column, type_ in columns])
-        self._pending[-1].append(plan.TableFunction(name, call.arguments, results))
-        return [(column.name, column) for column in results]
-
-    def over(self, binder: ExpressionBinder, call: plan.AggregateCall, window: Node) -> plan.WindowCall:
-        """The window that an OVER names or spells out."""
-        if "name" in window:
-            window = self._window(binder, window["name"], window)
-        partition, order = self._partition_and_order(binder, window)
-        inner = binder.within(c.WINDOW)
-        keys = self.builder.ordered([inner.sort_key(item) for item in order])
-        frame = bind_frame(self.builder, inner, window, keys) if window["frameOptions"] & IS_SPELLED_OUT else None
-        return plan.WindowCall(call.type, call, tuple(inner.settled(item) for item in partition), keys, frame)
-
-    @staticmethod
-    def _window(binder: ExpressionBinder, name: str, user: Node) -> Node:
-        if name not in binder.windows:
-            raise UndefinedObject(f'window "{name}" does not exist', position=user.get("location"))
-        return binder.windows[name]
-
-    def _partition_and_order(self, binder: ExpressionBinder, window: Node) -> tuple[list[Node], list[Node]]:
-        """PARTITION BY and ORDER BY of a window; one that begins with the name of another inherits them."""
-        partition, order = window.get("partitionClause", []), window.get("orderClause", [])
-        name, position = window.get("refname"), window.get("location")
-        if name is None:
-            return partition, order
-        base = self._window(binder, name, window)
-        if partition:
-            raise WindowingError(f'cannot override PARTITION BY clause of window "{name}"', position=position)
-        if base["frameOptions"] & IS_SPELLED_OUT:
-            raise WindowingError(f'cannot copy window "{name}" because it has a frame clause', position=position)
-        partition, inherited = self._partition_and_order(binder, base)
-        if order and inherited:
-            raise WindowingError(f'cannot override ORDER BY clause of window "{name}"', position=position)
-        return partition, order or inherited
-
-    def _extract_windows(self, tree: plan.Node, parts: Any) -> tuple[plan.Node, Any]:
-        """Replaces the window calls by columns of one Window node."""
-        calls: dict[plan.WindowCall, plan.Column] = {}
-
-        def extract(part: Any, inside: bool) -> Any:
-            if isinstance(part, plan.WindowCall) and not inside:
-                if part not in calls:
-                    calls[part] = self.builder.column(part.type, part.call.name)
-                return calls[part]
-            return None
-
-        parts = tuple(type(part)(substitute(tuple(part), extract)) for part in parts)
-        if not calls:
-            return tree, parts
-        computed = ComputedColumns(self.builder)             # partitions and sort keys, each computed once
-        items = tuple([plan.Item(column, replace(
-            call, partition_by=tuple(map(computed.column, call.partition_by)),
-            order_by=tuple([replace(key, expression=computed.column(key.expression)) for key in call.order_by])))
-            for call, column in calls.items()])
-        return plan.Window(computed.below(tree), items), parts
-
-    # ---------------------------------------------------------------- for FROM
-
-    def common_table(self, name: str) -> CommonTable | None:
-        for known in reversed(self.common):
-            if name in known:
-                return known[name]
-        return None
-
-    def stored_query(self, query: plan.Query) -> plan.Query:
-        """A view's query, with new numbers of columns and tables."""
-        return renumbered(query, self.builder.column, self.new_table)
-
-
-def in_step(functions: list[plan.TableFunction]) -> plan.TableFunction:
-    """Set-returning functions of one SELECT list: their first rows together, then the second ones, NULL for those that
-    have no more."""
-    if len(functions) == 1:
-        return functions[0]
-    columns = tuple(column for function in functions for column in function.columns)
-    arrays = tuple(plan.Subquery(array(column.type), plan.SubqueryKind.ARRAY, function, (column,))
-                   for function in functions for column in function.columns)
-    # two functions give each column: the one in the subquery, and unnest
-    return plan.TableFunction("unnest", arrays, columns)
 
 
 def _has_digits(type_: Type) -> bool:

@@ -6,25 +6,22 @@ row is the text that PostgreSQL prints for it: (1,"a b",t).
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import SyntaxFailure
 from phantomdb.core.values import BOOL, TEXT
+from phantomdb.frontends.sql.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.parse import Node, kind_of, location_of, text_of
 from phantomdb.frontends.sql.scope import Relation
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.expressions import ExpressionBinder
 
 MANY_ROWS = 50                           # of a list: fewer are compared one by one
 _UNEQUAL = "unequal number of entries in row expressions"
 
 
 class RowBinder:
-    """Binds the rows of one ExpressionBinder."""
+    """Binds the rows of one BaseExpressionBinder."""
 
-    def __init__(self, binder: ExpressionBinder) -> None:
+    def __init__(self, binder: BaseExpressionBinder) -> None:
         self.binder, self.builder = binder, binder.builder
 
     def subquery_comparison(self, operator: str, quantifier: str, left: Node, query: Node) -> plan.Expression:

@@ -1,17 +1,11 @@
 """Steps that run before their statement: changes in WITH, and subqueries FOR UPDATE (changes/steps.py)."""
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure
-from phantomdb.core.values import Type, array
+from phantomdb.core.values import array
+from phantomdb.frontends.sql.binders import BaseQueryBinder, CommonTable
 from phantomdb.frontends.sql.parse import Node, location_of
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.queries import QueryBinder
-
-CommonTable = tuple[int, tuple[str, ...], tuple[Type, ...]]  # number, names and types of the columns
 
 
 def is_step(query: Node) -> bool:
@@ -19,44 +13,37 @@ def is_step(query: Node) -> bool:
     return "SelectStmt" not in query or "lockingClause" in query["SelectStmt"]
 
 
-class StepBinder:
-    """Binds the steps of one statement. A definition may have none."""
+def step_table(queries: BaseQueryBinder, node: Node) -> CommonTable:
+    """Adds a step in WITH or FROM, whose rows become a table."""
+    _require_allowed(queries, node)
+    statement: plan.Query | plan.Change
+    names, columns = tuple[str, ...](), tuple[plan.Column, ...]()
+    if "SelectStmt" in node:
+        statement = queries.settled(queries.bind(node, may_lock=True))
+        names, columns = statement.names, statement.columns
+    else:
+        statement = queries.change(node)
+        returning = None if isinstance(statement, plan.Merge) else statement.returning
+        if returning is not None:
+            names, columns = returning.names, tuple(item.column for item in returning.items)
+    number = queries.new_table()
+    queries.steps.append(plan.Step(statement, columns, number))
+    return number, names, tuple(column.type for column in columns)
 
-    def __init__(self, *, are_allowed: bool) -> None:
-        self._are_allowed = are_allowed
-        self.steps: list[plan.Step] = []
 
-    def _require(self, node: Node) -> None:
-        if not self._are_allowed:
-            raise FeatureNotSupported("a change of rows or FOR UPDATE inside of a query here",
-                                      position=location_of(node))
+def step_value(queries: BaseQueryBinder, node: Node, *, is_array: bool) -> plan.Parameter:
+    """Adds a step in an expression. Its value, or the array of its values, becomes one more parameter of the
+    statement."""
+    _require_allowed(queries, node)
+    query = queries.settled(queries.bind(node, may_lock=True))
+    if len(query.columns) != 1:
+        raise SyntaxFailure("subquery must return only one column", position=location_of(node))
+    type_, types = query.columns[0].type, queries.builder.parameter_types
+    types.append(array(type_) if is_array else type_)
+    queries.steps.append(plan.Step(query, query.columns, parameter=len(types) - 1, is_array=is_array))
+    return plan.Parameter(types[-1], len(types) - 1)
 
-    def table(self, queries: QueryBinder, node: Node) -> CommonTable:
-        """Adds a step in WITH or FROM, whose rows become a table."""
-        self._require(node)
-        statement: plan.Query | plan.Change
-        names, columns = tuple[str, ...](), tuple[plan.Column, ...]()
-        if "SelectStmt" in node:
-            statement = queries.settled(queries.bind(node, may_lock=True))
-            names, columns = statement.names, statement.columns
-        else:
-            from phantomdb.frontends.sql.changes import ChangeBinder
-            statement = ChangeBinder(queries).bind(node)
-            returning = None if isinstance(statement, plan.Merge) else statement.returning
-            if returning is not None:
-                names, columns = returning.names, tuple(item.column for item in returning.items)
-        number = queries.new_table()
-        self.steps.append(plan.Step(statement, columns, number))
-        return number, names, tuple(column.type for column in columns)
 
-    def value(self, queries: QueryBinder, node: Node, *, is_array: bool) -> plan.Parameter:
-        """Adds a step in an expression. Its value, or the array of its values, becomes one more parameter of the
-        statement. """
-        self._require(node)
-        query = queries.settled(queries.bind(node, may_lock=True))
-        if len(query.columns) != 1:
-            raise SyntaxFailure("subquery must return only one column", position=location_of(node))
-        type_, types = query.columns[0].type, queries.builder.parameter_types
-        types.append(array(type_) if is_array else type_)
-        self.steps.append(plan.Step(query, query.columns, parameter=len(types) - 1, is_array=is_array))
-        return plan.Parameter(types[-1], len(types) - 1)
+def _require_allowed(queries: BaseQueryBinder, node: Node) -> None:
+    if not queries.may_have_steps:
+        raise FeatureNotSupported("a change of rows or FOR UPDATE inside of a query here", position=location_of(node))

@@ -2,19 +2,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported
 from phantomdb.core.values import INT, JSON, TEXT, Kind
+from phantomdb.frontends.sql.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.parse import Node
 
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.expressions import ExpressionBinder
 
-
-def with_subscripts(binder: ExpressionBinder, before: plan.Expression, steps: Sequence[Node], value: plan.Expression,
-                    name: str) -> plan.Expression:
+def with_subscripts(binder: BaseExpressionBinder, before: plan.Expression, steps: Sequence[Node],
+                    value: plan.Expression, name: str) -> plan.Expression:
     """`before` with `value` at the subscripts `steps` of column `name`. FeatureNotSupported: a step is not a
     subscript."""
     builder = binder.builder

@@ -21,6 +21,7 @@ from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported, QueryError, SyntaxFailure, UndefinedFunction
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.values import TEXT
+from phantomdb.frontends.sql.binders import BaseQueryBinder
 from phantomdb.frontends.sql.blocks import Piece, Reader
 from phantomdb.frontends.sql.clauses import Clause
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, column_of, only
@@ -29,7 +30,6 @@ from phantomdb.frontends.sql.expressions import ExpressionBinder
 from phantomdb.frontends.sql.function_blocks import read_raise
 from phantomdb.frontends.sql.functions import functions_named
 from phantomdb.frontends.sql.parse import Node, Statement, names_of
-from phantomdb.frontends.sql.queries import QueryBinder
 from phantomdb.frontends.sql.scope import Relation, Scope
 
 TRIGGER = Clause("functions of triggers", subqueries=False)
@@ -101,7 +101,7 @@ def _read_if(reader: Reader, steps: list[_Step]) -> bool:
 
 # -------------------------------------------------------------------- over a table
 
-def steps_of(queries: QueryBinder, table: Table, function: Function) -> tuple[TriggerStep, ...]:
+def steps_of(queries: BaseQueryBinder, table: Table, function: Function) -> tuple[TriggerStep, ...]:
     """UndefinedColumn, DatatypeMismatch and all that binding raises."""
     steps = list[TriggerStep]()
     for step in read_function(function.text):
@@ -123,7 +123,7 @@ def _scope(table: Table) -> Scope:
                   Relation("", [("tg_op", plan.Column(TEXT, OPERATION, "tg_op"))])])
 
 
-def _bound(queries: QueryBinder, table: Table, text: str) -> plan.Expression:
+def _bound(queries: BaseQueryBinder, table: Table, text: str) -> plan.Expression:
     node = Statement(f"SELECT ({text})").node["SelectStmt"]["targetList"][0]["ResTarget"]["val"]
     try:
         return _checked(ExpressionBinder(queries, _scope(table), TRIGGER).bind(node))
@@ -138,7 +138,7 @@ def _checked(bound: plan.Expression) -> plan.Expression:
     return bound
 
 
-def with_function(queries: QueryBinder, table: Table, function: Function, trigger: Trigger) -> Trigger:
+def with_function(queries: BaseQueryBinder, table: Table, function: Function, trigger: Trigger) -> Trigger:
     """The trigger, updated to the current definition of its function."""
     steps = tuple[TriggerStep, ...]()
     is_block = trigger.is_after or trigger.on_delete or trigger.for_statement or bool(trigger.columns)
