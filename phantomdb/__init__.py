@@ -21,14 +21,15 @@ if TYPE_CHECKING:
     from phantomdb.core.errors import PhantomError, RetryableConflict
     from phantomdb.core.options import Options
     from phantomdb.core.transactions import Transaction
+    from phantomdb.core.version import __version__ as __version__
 
-__version__ = "0.1.0"
 __all__ = ["AsyncMongoClient", "Database", "MongoClient", "Options", "PhantomError", "RetryableConflict", "Transaction",
            "aio", "connect", "dbapi", "errors", "open"]
 
 _MODULES = {"AsyncMongoClient": "client.mongo", "Database": "core.database", "MongoClient": "client.mongo",
             "Options": "core.options", "PhantomError": "core.errors", "RetryableConflict": "core.errors",
-            "Transaction": "core.transactions", "aio": "aio", "dbapi": "dbapi", "errors": "core.errors"}
+            "Transaction": "core.transactions", "aio": "aio", "dbapi": "dbapi", "errors": "core.errors",
+            "__version__": "core.version"}
 
 
 def open(path: str | os.PathLike[str], **options: Any) -> Database:
@@ -67,4 +68,4 @@ def __getattr__(name: str) -> object:
 
 
 def __dir__() -> list[str]:
-    return sorted({*globals(), *__all__})
+    return sorted({*globals(), *_MODULES})

@@ -28,7 +28,7 @@ OPENING = {
 }
 STATEMENT = {
     "": "frontends",
-    "core": "advisory_locks bounded frontends pattern query tables values",
+    "core": "advisory_locks bounded frontends pattern query tables values version",
     "core._ext": "rows text values",
     "core._ext.rows": "row_collectors row_expressions row_operators row_reader writes",
     "core._ext.text": "sql_text",

@@ -24,6 +24,7 @@ from phantomdb.core.query.values.time_zones import canonical_name, name_of_offse
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S, Isolation
 from phantomdb.core.values import TEXT
+from phantomdb.core.version import __version__
 from phantomdb.frontends.sql.parse import Node, location_of, part
 
 if TYPE_CHECKING:
@@ -201,7 +202,6 @@ def _only(name: str, value: str, meaning: str) -> Setting:
 
 
 def _server_version() -> str:
-    from phantomdb import __version__
     return f"{POSTGRESQL_VERSION} (PhantomDB {__version__})"
 
 

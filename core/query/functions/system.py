@@ -16,6 +16,7 @@ from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.registry import Like, Volatility
 from phantomdb.core.query.values import coercion
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, TEXT, TIMESTAMPTZ, UUID_TYPE, Kind, Type, array
+from phantomdb.core.version import __version__
 
 _STARTED = datetime.datetime.now(datetime.UTC)
 
@@ -26,7 +27,6 @@ def _session(name: str, result: Type, python: Callable[..., Any], summary: str, 
 
 
 def _version() -> str:
-    from phantomdb import __version__
     return f"PostgreSQL {context.POSTGRESQL_VERSION} (PhantomDB {__version__}, Python {sys.version.split()[0]})"
 
 
