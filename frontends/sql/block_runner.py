@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query.builder import type_of_value
@@ -14,12 +14,10 @@ from phantomdb.core.query.errors import (
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.values.casts import cast
 from phantomdb.core.values import Type
+from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.block_texts import Record, SqlText, Variables
 from phantomdb.frontends.sql.datatypes import type_of
 from phantomdb.frontends.sql.parse import Statement
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.frontend import SqlSession
 
 MAX_TURNS = 1_000_000                    # iterations of all loops in a run
 Run = Callable[["Runner"], None]
@@ -48,7 +46,7 @@ class Return(Flow):
 class Runner:
     """`returned`: the value of RETURN; `rows`: the rows of RETURN NEXT and RETURN QUERY."""
 
-    def __init__(self, sql: SqlSession) -> None:
+    def __init__(self, sql: BaseSqlSession) -> None:
         self.sql = sql
         self.variables = Variables()
         self.returned: Any = None

@@ -26,14 +26,15 @@ from phantomdb.core.query.transfer.files import FileFormat, encoding_named, spoo
 from phantomdb.core.query.result import Result
 from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.extensions import MARK
-from phantomdb.frontends.sql.parse import Node, Statement, location_of, text_of
+from phantomdb.frontends.sql.names import table_of
+from phantomdb.frontends.sql.parse import Node, Statement, location_of, query_of, text_of
 from phantomdb.frontends.sql.settings import is_true, options_of, text_of_constant
-from phantomdb.frontends.sql.utility import query_of, table_of
 
 if TYPE_CHECKING:
     from phantomdb.core.query.transfer.source import Form
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.frontends.sql.frontend import Parameters, SqlSession
+    from phantomdb.frontends.sql.base_session import BaseSqlSession
+    from phantomdb.frontends.sql.parameters import Parameters
 
 _KINDS = {"text": "text", "csv": "csv", "jsonl": "jsonl", "ndjson": "jsonl", "json": "jsonl", "parquet": "parquet",
           "arrow": "arrow", "excel": "excel", "auto": "auto"}
@@ -43,7 +44,7 @@ _UNSUPPORTED = {"force_quote", "force_not_null", "force_null", "freeze", "on_err
                 "reject_limit"}
 
 
-def run(sql: SqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     """SyntaxFailure, FeatureNotSupported, InsufficientPrivilege, and what reading, writing and inserting raise."""
     for name, what in (("is_program", "COPY with PROGRAM"), ("whereClause", "COPY ... WHERE")):
         if name in node:
@@ -118,7 +119,7 @@ def _form_of(nodes: list[Node]) -> Form | None:
                 None if skip is None else int(skip), options.get("decimal"), options.get("dates"), options.get("sheet"))
 
 
-def _load(sql: SqlSession, table: Table, columns: list[str], path: str, form: FileFormat, detected: Form | None
+def _load(sql: BaseSqlSession, table: Table, columns: list[str], path: str, form: FileFormat, detected: Form | None
           ) -> Result:
     if detected is not None:
         from phantomdb.core.query.transfer.importing import Import, Importer, Quiet

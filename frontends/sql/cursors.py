@@ -8,7 +8,7 @@ holds and FETCH may go back to any of them. WITH HOLD keeps them after the trans
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from phantomdb.core._ext.values import document
 from phantomdb.core.query.errors import (
@@ -19,10 +19,9 @@ from phantomdb.core.query.result import Result, Row, RowStream, result_of
 from phantomdb.core.query.vector.arrow_values import encoder, item_decoder
 from phantomdb.core.query.vector.values import is_document
 from phantomdb.core.query.workspace import TemporaryRows, Workspace
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.parse import Node, Statement, location_of, part
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.frontend import Parameters, SqlSession
 
 PORTION_ROWS = 1000
 _BINARY, _NO_SCROLL, _HOLD = 0x1, 0x4, 0x20                  # of `options`, as in PostgreSQL's parsenodes.h
@@ -92,14 +91,14 @@ def _each(converters: Sequence[Callable[[Any], Any] | None]) -> Callable[[Sequen
                         for value, convert in zip(row, converters, strict=True)]
 
 
-def run(sql: SqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     """DECLARE, FETCH, MOVE and CLOSE."""
     kind, _ = part(statement.node)
     handler = {"DeclareCursorStmt": _declare, "FetchStmt": _fetch, "ClosePortalStmt": _close}[kind]
     return handler(sql, statement, node, parameters)
 
 
-def _declare(sql: SqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def _declare(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     """DECLARE name CURSOR FOR query. DuplicateCursor, NoActiveTransaction, and errors of the query."""
     session, name, options = sql.session, node["portalname"], node["options"]
     if options & _BINARY:
@@ -122,7 +121,7 @@ def _declare(sql: SqlSession, statement: Statement, node: Node, parameters: Para
 _OTHER_ROWS = frozenset("distinctClause groupClause havingClause valuesLists withClause intoClause".split())
 
 
-def _with_keys(sql: SqlSession, query: Statement, parameters: Parameters) -> tuple[Statement, str]:
+def _with_keys(sql: BaseSqlSession, query: Statement, parameters: Parameters) -> tuple[Statement, str]:
     """The query with the `ctid` of each row, and the name of its table; "": its rows are not those of one table."""
     body: Node = query.node.get("SelectStmt", {})
     sources = body.get("fromClause", [])
@@ -140,7 +139,7 @@ def _with_keys(sql: SqlSession, query: Statement, parameters: Parameters) -> tup
     return keyed, relation["relname"]
 
 
-def at_current(sql: SqlSession, statement: Statement, parameters: Parameters) -> tuple[Statement, Parameters]:
+def at_current(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> tuple[Statement, Parameters]:
     """UPDATE or DELETE ... WHERE CURRENT OF, by the key of the row. UndefinedCursor, InvalidCursorState."""
     kind, body = part(statement.node)
     name, table = body["whereClause"]["CurrentOfExpr"]["cursor_name"], body["relation"]["relname"]
@@ -164,7 +163,7 @@ def at_current(sql: SqlSession, statement: Statement, parameters: Parameters) ->
     return keyed, [*parameters, key]
 
 
-def _fetch(sql: SqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _fetch(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
     """FETCH and MOVE. UndefinedCursor, CursorNotScrollable."""
     cursor = _find(sql, node["portalname"])
     numbers = cursor.move(node["direction"], node.get("howMany", 0))
@@ -175,7 +174,7 @@ def _fetch(sql: SqlSession, _statement: Statement, node: Node, _parameters: Para
     return result_of(cursor.names[:-1], cursor.types[:-1], [row[:-1] for row in cursor.rows(numbers)], "FETCH")
 
 
-def _close(sql: SqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _close(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
     """CLOSE name, CLOSE ALL"""
     if "portalname" not in node:
         sql.session.cursors.clear()
@@ -185,7 +184,7 @@ def _close(sql: SqlSession, _statement: Statement, node: Node, _parameters: Para
     return Result(tag="CLOSE CURSOR")
 
 
-def _find(sql: SqlSession, name: str) -> Cursor:
+def _find(sql: BaseSqlSession, name: str) -> Cursor:
     cursor = sql.session.cursors.get(name)
     if not isinstance(cursor, Cursor):
         raise UndefinedCursor(f'cursor "{name}" does not exist')

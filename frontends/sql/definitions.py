@@ -1,4 +1,4 @@
-"""Turns CREATE, ALTER, DROP, COMMENT and TRUNCATE into steps (definitions_steps.py).
+"""Turns CREATE, ALTER, DROP, COMMENT and TRUNCATE into steps (definitions_steps.py), and runs them.
 
     DefinitionBinder(queries).bind(statement)  ->  Definition("CREATE TABLE", [ChangeCatalog(...)], notices)
 
@@ -10,20 +10,27 @@ Not in PostgreSQL: CREATE COLLECTION (definitions_tables.py), fields and options
 """
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Mapping
 from functools import partial
 from itertools import filterfalse, islice
 
+from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog import alteration, constraints
 from phantomdb.core.catalog import definition as d
 from phantomdb.core.catalog.dependencies import drop_relations
 from phantomdb.core.catalog.names import MAX_NAME_BYTES
 from phantomdb.core.catalog.objects import Sequence, Table, View
 from phantomdb.core.catalog.work import Change
+from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import (
     DependentObjects, FeatureNotSupported, SyntaxFailure, UndefinedParameter, UndefinedSchema, WrongObjectType,
 )
+from phantomdb.core.query.result import Result
+from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import BIGINT
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.collections import CollectionFields
 from phantomdb.frontends.sql.definitions_alterations import (
     bind_alter_sequence, bind_alter_table, bind_rename, find, find_index, sequence_owner,
 )
@@ -41,22 +48,61 @@ from phantomdb.frontends.sql.definitions_materialized import bind_create_materia
 from phantomdb.frontends.sql.definitions_moves import bind_reindex, bind_set_schema
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, column_of, only, options
 from phantomdb.frontends.sql.definitions_sequences import sequence_options
-from phantomdb.frontends.sql.definitions_steps import (
-    ChangeCatalog, Clear, Definition, Fill, Restart, Step, Work,
-)
+from phantomdb.frontends.sql.definitions_steps import ChangeCatalog, Clear, Definition, Fill, Restart, Work
 from phantomdb.frontends.sql.definitions_tables import bind_create_as, bind_create_table, bind_select_into, free_name
 from phantomdb.frontends.sql.definitions_views import bind_create_view
+from phantomdb.frontends.sql.names import Names
+from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
 from phantomdb.frontends.sql.parse import Node, Statement, names_of, part, text_of
 from phantomdb.frontends.sql.queries import QueryBinder
 from phantomdb.frontends.sql.triggers import bind_create_trigger, drop_triggers
-
-__all__ = ["ChangeCatalog", "Clear", "Definition", "DefinitionBinder", "Fill", "Restart", "Step"]
 
 _RELATIONS: dict[str, type[Table] | type[View] | type[Sequence]] = {
     "OBJECT_TABLE": Table, "OBJECT_VIEW": View, "OBJECT_SEQUENCE": Sequence, "OBJECT_MATVIEW": Table}
 _BUILT_IN = {"plpgsql", "pgcrypto", "uuid-ossp", "btree_gin", "btree_gist"}
 # Words between CREATE and what is created.
 _BETWEEN = {"OR", "REPLACE", "GLOBAL", "LOCAL", "TEMP", "TEMPORARY", "UNLOGGED", "UNIQUE", "RECURSIVE"}
+
+
+def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Result:
+    """Binds a definition, and runs all its steps in one transaction."""
+    mismatches: Counter[tuple[str, ...]] = Counter()
+    types, passed_names = passed_types(parameters) if statement.parameters else ((), ())
+
+    def work(rows: RowTransaction) -> Result:
+        fields = CollectionFields(partial(sql.session.engine.fields.of, rows=rows), statement.kind == "ViewStmt")
+        builder = Builder(parameter_types(statement.parameters, types, passed_names))
+        builder.mismatches = mismatches
+        names = Names(rows.catalog, sql.session.name, sql.session.search_path, fields)
+        queries = QueryBinder(builder, names, statement.as_of)
+        queries.checks_functions = sql.configuration.show("check_function_bodies") != "off"
+        if statement.kind == "CreateTableAsStmt":
+            queries.past = sql.names_then(sql.past_catalogs(statement, parameters), fields)
+        definition = DefinitionBinder(queries).bind(statement)
+        queries.require_moments_used()
+        created, count = 0, -1
+        while definition.steps:
+            match step := definition.steps.pop(0):           # steps refer to their definition: no cycle may remain
+                case ChangeCatalog():
+                    created = sql.session.define(rows, step.apply).created
+                case Fill():
+                    insert = step.insert(rows.catalog, created)
+                    values = parameter_values(statement.parameters, parameters)
+                    count = sql.session.executor.execute(insert, rows, values, "").row_count
+                case Clear():
+                    for table in step.tables:
+                        rows.clear(rows.layout(table))
+                case Restart():
+                    sequence = rows.catalog.sequence(step.sequence)
+                    rows.sequences.set(sequence, sequence.start if step.value is None else step.value, False)
+        sql.notices += definition.notices
+        return Result(tag=definition.tag, row_count=count)
+
+    while True:
+        try:
+            return sql.session.run(work)
+        except FieldMismatch as error:                       # in CREATE TABLE AS
+            mismatches[error.label] += 1
 
 
 class DefinitionBinder:

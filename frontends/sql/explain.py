@@ -17,26 +17,26 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported, InvalidParameterValue
 from phantomdb.core.query.query_executor import Profile
 from phantomdb.core.query.result import Result, result_of
 from phantomdb.core.values import JSON, TEXT
+from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.explain_plans import ExplainedNode, Operators, Tree, of_rows
+from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.parse import Node, Statement, location_of
+from phantomdb.frontends.sql.plan_cache import BoundStatement
+from phantomdb.frontends.sql.prepared import prepared_call
 from phantomdb.frontends.sql.settings import is_true, options_of
-from phantomdb.frontends.sql.utility import prepared_call
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.frontend import BoundStatement, Parameters, SqlSession
 
 _SWITCHES = ("analyze", "verbose", "costs", "settings", "buffers", "wal", "timing", "summary", "memory")
 _EXECUTORS = {True: "rows", False: "vector (DuckDB over Arrow)"}
 
 
-def run(sql: SqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     """Raises the errors of the statement. FeatureNotSupported: it has no plan."""
     options = _options(node.get("options", []))
     statement = statement.inner(node["query"])
@@ -49,7 +49,7 @@ def run(sql: SqlSession, statement: Statement, node: Node, parameters: Parameter
     return sql.bound(statement, parameters, lambda bound: _explained(sql, bound, parameters, options, started))
 
 
-def _explained(sql: SqlSession, bound: BoundStatement, parameters: Any, options: dict[str, str], started: float
+def _explained(sql: BaseSqlSession, bound: BoundStatement, parameters: Any, options: dict[str, str], started: float
                ) -> Result:
     planning_ms = (time.perf_counter() - started) * 1000
     profiles: list[Profile] = []
@@ -77,7 +77,7 @@ def _options(nodes: list[Node]) -> dict[str, str]:
     return {"format": form} | {name: value for name, value in options.items() if is_true(value, name)}
 
 
-def _measured(sql: SqlSession, bound: BoundStatement, parameters: Any) -> tuple[list[Profile], dict[str, Any]]:
+def _measured(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> tuple[list[Profile], dict[str, Any]]:
     """Runs the statement. (profiles of its queries, figures of the whole)"""
     session = sql.session
     values = [parameters[key] for key in bound.keys]
@@ -103,7 +103,7 @@ def _measured(sql: SqlSession, bound: BoundStatement, parameters: Any) -> tuple[
 
 # -------------------------------------------------------------------- plans
 
-def _statement(sql: SqlSession, statement: plan.Statement, is_verbose: bool, profiles: Sequence[Profile]
+def _statement(sql: BaseSqlSession, statement: plan.Statement, is_verbose: bool, profiles: Sequence[Profile]
                ) -> tuple[ExplainedNode, bool]:
     """(what is shown, whether the row executor runs it)"""
     catalog, engine = sql.session.catalog, sql.session.engine
@@ -124,7 +124,8 @@ def _statement(sql: SqlSession, statement: plan.Statement, is_verbose: bool, pro
     return shown, is_for_rows
 
 
-def _query(sql: SqlSession, query: plan.Query, tree: Tree, profiles: Sequence[Profile]) -> tuple[ExplainedNode, bool]:
+def _query(sql: BaseSqlSession, query: plan.Query, tree: Tree, profiles: Sequence[Profile]
+           ) -> tuple[ExplainedNode, bool]:
     measured = next((profile for profile in profiles if profile.query is query), None)
     if measured is not None and measured.vector is not None:
         return Operators(sql.session.executor.prepared.of(query, tree.catalog).query, tree.catalog).tree(

@@ -11,6 +11,7 @@ from phantomdb.core.query.errors import UndefinedSchema, UndefinedTable, WrongOb
 from phantomdb.core.values import Enumeration
 from phantomdb.frontends.sql import hints
 from phantomdb.frontends.sql.collections import CollectionFields
+from phantomdb.frontends.sql.parse import Node
 
 Relation = Table | View | SequenceObject
 
@@ -103,3 +104,8 @@ class Names:
         """A table of information_schema or pg_catalog; pg_catalog is searched without being named."""
         from phantomdb.core.catalog.virtual import find
         return find(schema or "pg_catalog", name)
+
+
+def table_of(names: Names, relation: Node) -> Table:
+    """The table that a RangeVar names. UndefinedTable, WrongObjectType."""
+    return names.table(relation["relname"], relation.get("schemaname", ""), relation.get("location"))

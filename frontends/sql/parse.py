@@ -35,6 +35,9 @@ Node = dict[str, Any]
 _WORD = re.compile(r"[A-Za-z_]+")
 _SYSTEM_COLUMNS = re.compile(r"\b(ctid|xmax)\b", re.IGNORECASE)
 MAX_TEXT_CHARACTERS = 64 << 20
+# The kinds of nodes that change rows, with their tags; the first words of definitions.
+CHANGES = {"InsertStmt": "INSERT", "UpdateStmt": "UPDATE", "DeleteStmt": "DELETE", "MergeStmt": "MERGE"}
+DEFINITIONS = {"CREATE", "ALTER", "DROP", "COMMENT", "TRUNCATE", "REFRESH", "REINDEX"}
 
 
 def part(node: Node) -> tuple[str, Node]:
@@ -57,6 +60,13 @@ def text_of(node: Node) -> str:
 def names_of(nodes: list[Node]) -> list[str]:
     """The parts of a dotted name, which is a list of String nodes; `*` at its end is "*"."""
     return [node["String"].get("sval", "") if "String" in node else "*" for node in nodes]
+
+
+def query_of(values: list[Node], relation: Node | None = None) -> Node:
+    """SELECT values [FROM relation]"""
+    select = {"targetList": [{"ResTarget": {"val": value}} for value in values],
+              "limitOption": "LIMIT_OPTION_DEFAULT", "op": "SETOP_NONE"}
+    return {"SelectStmt": select | ({} if relation is None else {"fromClause": [{"RangeVar": relation}]})}
 
 
 def location_of(node: Any) -> int | None:

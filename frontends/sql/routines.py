@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from phantomdb.core.catalog.objects import Function, Table, Trigger
 from phantomdb.core.query import plan
@@ -19,6 +19,7 @@ from phantomdb.core.query.errors import (
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.values.casts import cast
 from phantomdb.core.values import TEXT, VOID, Type
+from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.block_runner import Return, Run, Runner
 from phantomdb.frontends.sql.block_statements import BlockReader
 from phantomdb.frontends.sql.block_texts import NullRecord, Record
@@ -28,9 +29,6 @@ from phantomdb.frontends.sql.functions import chosen, functions_named
 from phantomdb.frontends.sql.parse import Node, names_of
 from phantomdb.frontends.sql.queries import QueryBinder
 from phantomdb.frontends.sql.scope import Scope
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.frontend import SqlSession
 
 _read = lru_cache(maxsize=1024)(lambda text: BlockReader(text).whole())
 
@@ -49,7 +47,7 @@ def _run(runner: Runner, block: Run) -> bool:
     return False
 
 
-def run_block(sql: SqlSession, text: str) -> None:
+def run_block(sql: BaseSqlSession, text: str) -> None:
     """DO. Errors of the statements in it."""
     _run(Runner(sql), _read(text))
 
@@ -60,7 +58,7 @@ def _converted(value: Any, type_: Type) -> Any:
 
 # -------------------------------------------------------------------- functions and procedures
 
-def call(sql: SqlSession, function: Function, arguments: Sequence[Any]) -> Any:
+def call(sql: BaseSqlSession, function: Function, arguments: Sequence[Any]) -> Any:
     """The result of a function (a list of rows if it returns a set), or a procedure's row of OUT and INOUT values.
     NoReturn, DatatypeMismatch, and the errors of its statements."""
     if function.is_strict and None in arguments:
@@ -99,14 +97,14 @@ def call(sql: SqlSession, function: Function, arguments: Sequence[Any]) -> Any:
     return _converted(runner.returned, function.result)
 
 
-def call_by_id(sql: SqlSession, function: int, arguments: Sequence[Any]) -> Any:
+def call_by_id(sql: BaseSqlSession, function: int, arguments: Sequence[Any]) -> Any:
     """Like call(), with the function's id."""
     item = sql.session.catalog.get(function)
     assert isinstance(item, Function)
     return call(sql, item, arguments)
 
 
-def run_call(sql: SqlSession, node: Node, parameters: Sequence[Any], types: Sequence[Type]) -> Result:
+def run_call(sql: BaseSqlSession, node: Node, parameters: Sequence[Any], types: Sequence[Type]) -> Result:
     """CALL procedure(argument, ...). UndefinedFunction, WrongObjectType, and errors of the statements in it."""
     names, call_node = sql.names(), node["funccall"]
     path, position = names_of(call_node["funcname"]), call_node.get("location")
@@ -132,7 +130,7 @@ def run_call(sql: SqlSession, node: Node, parameters: Sequence[Any], types: Sequ
 
 # -------------------------------------------------------------------- triggers
 
-def fire(sql: SqlSession, table: Table, trigger: Trigger, operation: str,
+def fire(sql: BaseSqlSession, table: Table, trigger: Trigger, operation: str,
          new: tuple[Any, ...] | None, old: tuple[Any, ...] | None) -> tuple[Any, ...] | None:
     """The row that the trigger's function returns; None: NULL. NoReturn, and errors of the statements in it."""
     function, runner = sql.session.catalog.get(trigger.function), Runner(sql)

@@ -31,7 +31,6 @@ if TYPE_CHECKING:
     from random import Random
 
     from phantomdb.core.query.session import Session
-    from phantomdb.frontends.sql.frontend import SqlSession
 
 Check = Callable[[str], str]
 Effect = Callable[["Session", str], None]
@@ -366,32 +365,32 @@ def options_of(nodes: list[Node], known: Container[str], statement: str) -> dict
     return options
 
 
-def run_set(sql: SqlSession, node: Node) -> Result:
-    """SET and RESET."""
-    session, kind, name = sql.session, node["kind"], node.get("name", "")
+def run_set(session: Session, node: Node, notices: list[str]) -> Result:
+    """SET and RESET. Appends its warnings to `notices`."""
+    kind, name = node["kind"], node.get("name", "")
     if kind == "VAR_RESET_ALL":
         reset_all(session)
     elif kind == "VAR_SET_MULTI":
-        _set_modes(sql, name, node["args"])
+        _set_modes(session, name, node["args"], notices)
     elif kind == "VAR_SET_CURRENT":
         raise FeatureNotSupported("SET ... FROM CURRENT outside of a function")
     else:
         is_local = node.get("is_local", False)
         if is_local and not session.in_transaction:
-            sql.notices.append("SET LOCAL can only be used in transaction blocks")
+            notices.append("SET LOCAL can only be used in transaction blocks")
         set_value(session, name.lower(), _written_value(name, node["args"]) if kind == "VAR_SET_VALUE" else None,
                   is_local=is_local)
     return Result(tag="RESET" if kind.startswith("VAR_RESET") else "SET")
 
 
-def _set_modes(sql: SqlSession, what: str, modes: list[Node]) -> None:
+def _set_modes(session: Session, what: str, modes: list[Node], notices: list[str]) -> None:
     """SET TRANSACTION and SET SESSION CHARACTERISTICS."""
     if what == "TRANSACTION SNAPSHOT":
         raise FeatureNotSupported("SET TRANSACTION SNAPSHOT", position=location_of(modes))
     is_one = what == "TRANSACTION"
-    if is_one and not sql.session.in_transaction:
-        sql.notices.append("SET TRANSACTION can only be used in transaction blocks")
-    set_modes(sql.session, modes, "" if is_one else "default_")
+    if is_one and not session.in_transaction:
+        notices.append("SET TRANSACTION can only be used in transaction blocks")
+    set_modes(session, modes, "" if is_one else "default_")
 
 
 def set_modes(session: Session, modes: list[Node], prefix: str = "") -> None:
@@ -423,8 +422,8 @@ def reset_all(session: Session) -> None:
         set_value(session, name, None)
 
 
-def run_show(sql: SqlSession, node: Node) -> Result:
-    session, name = sql.session, node["name"].lower()
+def run_show(session: Session, node: Node) -> Result:
+    name = node["name"].lower()
     if name == "all":
         return result_of(["name", "setting", "description"], [TEXT] * 3, SessionConfiguration(session).all(), "SHOW")
     shown = _SHOWN.get(name, name)

@@ -9,18 +9,16 @@ A statement that cannot run inside a transaction, such as VACUUM, ends the one b
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import LimitExceeded, RetryableConflict
 from phantomdb.core.query.errors import NoActiveTransaction
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.session import RETRY_TIMEOUT_S
 from phantomdb.core.storage.transactions import Tries
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.parse import Statement, part
 from phantomdb.frontends.sql.settings import set_modes
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.frontend import Parameters, SqlSession
 
 _BEGINNINGS = ("TRANS_STMT_BEGIN", "TRANS_STMT_START")
 _ENDINGS = ("TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK")
@@ -29,7 +27,7 @@ _TOO_MUCH = "write_set_bytes"            # in the message of a transaction that 
 _ONE_BY_ONE = "the text writes more than a transaction may: its statements are committed one by one"
 
 
-def run(sql: SqlSession, statements: Sequence[Statement]) -> Result:
+def run(sql: BaseSqlSession, statements: Sequence[Statement]) -> Result:
     """Runs the statements, and returns the result of the last one. Raises their errors."""
     result, index = Result(), 0
     while index < len(statements):
@@ -67,7 +65,7 @@ def _stands_alone(statement: Statement) -> bool:
         _kind_of(statement) in _BEGINNINGS + _ENDINGS)
 
 
-def run_together(sql: SqlSession, statements: Sequence[Statement], *, is_kept: bool, is_undone: bool,
+def run_together(sql: BaseSqlSession, statements: Sequence[Statement], *, is_kept: bool, is_undone: bool,
                  parameters: Parameters = ()) -> Result:
     """Runs all statements or none; tries again after a conflict, as for a single statement. `is_kept`: BEGIN comes
     next, and continues the transaction. `is_undone`: ROLLBACK comes next."""

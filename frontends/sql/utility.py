@@ -1,33 +1,28 @@
-"""Statements that are neither queries, nor changes of rows, nor definitions: transactions, settings, prepared
-statements, upkeep. COPY, EXPLAIN, SET and cursors have modules of their own.
+"""Statements that are neither queries, nor changes of rows, nor definitions: transactions, locks, upkeep.
+COPY, EXPLAIN, SET, prepared statements and cursors have modules of their own.
 
 A statement that PostgreSQL's parser knows, but no handler here, is refused by its first word.
 """
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.catalog.objects import ForeignKey, Index, Table
-from phantomdb.core.query.builder import type_of_value
 from phantomdb.core.query.errors import (
-    DuplicateObject, FeatureNotSupported, InvalidTransactionState, NoActiveTransaction, SyntaxFailure,
-    TransactionAborted, UndefinedColumn, UndefinedObject, UndefinedStatement,
-    WrongObjectType,
+    FeatureNotSupported, InvalidTransactionState, NoActiveTransaction, TransactionAborted, UndefinedColumn,
+    UndefinedObject, WrongObjectType,
 )
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.values.casts import caster
 from phantomdb.core.roles import Role
-from phantomdb.core.values import Type
-from phantomdb.frontends.sql import settings
-from phantomdb.frontends.sql.datatypes import type_of
-from phantomdb.frontends.sql.names import Names
+from phantomdb.frontends.sql import prepared, settings
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.names import Names, table_of
+from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.parse import Node, Statement, part, text_of
 
 if TYPE_CHECKING:
     from phantomdb.core.tables.rows import RowTransaction
-    from phantomdb.frontends.sql.frontend import Parameters, SqlSession
 
 # LOCK TABLE: the modes up to ROW EXCLUSIVE, which other transactions may have at the same time; they lock nothing here.
 _WEAK_MODES = 3
@@ -43,15 +38,7 @@ _VACUUM_OPTIONS = _ANALYZE_OPTIONS | {
     "parallel", "skip_database_stats", "only_database_stats"}
 
 
-@dataclass(frozen=True, slots=True)
-class PreparedStatement:
-    """A statement of PREPARE. `types`: as declared, maybe none."""
-
-    statement: Statement
-    types: tuple[Type, ...]
-
-
-def run(sql: SqlSession, statement: Statement, parameters: Parameters) -> Result:
+def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Result:
     """Runs a statement, and raises its errors. FeatureNotSupported: it has no handler."""
     kind, node = part(statement.node)
     handler = _HANDLERS.get(kind)
@@ -63,21 +50,9 @@ def run(sql: SqlSession, statement: Statement, parameters: Parameters) -> Result
     return handler(sql, statement, node, parameters)
 
 
-def table_of(names: Names, relation: Node) -> Table:
-    """The table that a RangeVar names. UndefinedTable, WrongObjectType."""
-    return names.table(relation["relname"], relation.get("schemaname", ""), relation.get("location"))
-
-
-def query_of(values: list[Node], relation: Node | None = None) -> Node:
-    """SELECT values [FROM relation]"""
-    select = {"targetList": [{"ResTarget": {"val": value}} for value in values],
-              "limitOption": "LIMIT_OPTION_DEFAULT", "op": "SETOP_NONE"}
-    return {"SelectStmt": select | ({} if relation is None else {"fromClause": [{"RangeVar": relation}]})}
-
-
 # -------------------------------------------------------------------- transactions
 
-def _transaction(sql: SqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _transaction(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:
     session, name = sql.session, node.get("savepoint_name", "")
     if not session.in_transaction and node["kind"] in _OF_SAVEPOINTS:
         raise NoActiveTransaction(f"{statement.word} can only be used in transaction blocks")
@@ -103,7 +78,7 @@ def _transaction(sql: SqlSession, statement: Statement, node: Node, _parameters:
     return Result(tag=node["kind"].removeprefix("TRANS_STMT_"))
 
 
-def _end(sql: SqlSession, word: str, *, is_chained: bool) -> Result:
+def _end(sql: BaseSqlSession, word: str, *, is_chained: bool) -> Result:
     """COMMIT and ROLLBACK. Chained: the next transaction begins at once, with the same modes."""
     session = sql.session
     if not session.in_transaction:
@@ -121,7 +96,7 @@ def _end(sql: SqlSession, word: str, *, is_chained: bool) -> Result:
     return Result(tag=word)
 
 
-def _set_constraints(sql: SqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _set_constraints(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
     names = node.get("constraints")
     if not sql.session.in_transaction:
         sql.notices.append("SET CONSTRAINTS can only be used in transaction blocks")
@@ -131,7 +106,7 @@ def _set_constraints(sql: SqlSession, _statement: Statement, node: Node, _parame
     return Result(tag="SET CONSTRAINTS")
 
 
-def _constraints(sql: SqlSession, relation: Node) -> list[tuple[int, str]]:
+def _constraints(sql: BaseSqlSession, relation: Node) -> list[tuple[int, str]]:
     """(table, name) of the constraints with a name. UndefinedObject; WrongObjectType: one cannot be deferred."""
     names, name, position = sql.names(), relation["relname"], relation.get("location")
     matches = []
@@ -152,7 +127,7 @@ def _constraints(sql: SqlSession, relation: Node) -> list[tuple[int, str]]:
     return matches
 
 
-def _lock(sql: SqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _lock(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
     """LOCK TABLE. All modes that lock do the same: they wait for each other, and the commit fails if another
     transaction has written to the table meanwhile."""
     from phantomdb.core.query.changes.locking import lock_table
@@ -172,48 +147,14 @@ def _lock(sql: SqlSession, _statement: Statement, node: Node, _parameters: Param
     return Result(tag="LOCK TABLE")
 
 
-# -------------------------------------------------------------------- prepared statements
+# -------------------------------------------------------------------- upkeep
 
-def _prepare(sql: SqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:
-    name = node["name"]
-    if name in sql.prepared:
-        raise DuplicateObject(f'prepared statement "{name}" already exists')
-    types = tuple([type_of(item["TypeName"], sql.names()) for item in node.get("argtypes", ())])
-    sql.prepared[name] = PreparedStatement(statement.inner(node["query"]), types)
-    return Result(tag="PREPARE")
+def _require_alone(sql: BaseSqlSession, what: str) -> None:
+    if sql.session.in_transaction:
+        raise InvalidTransactionState(f"{what} cannot run inside a transaction block")
 
 
-def prepared_call(sql: SqlSession, statement: Statement, node: Node, parameters: Parameters
-                  ) -> tuple[Statement, list[Any]]:
-    """The statement EXECUTE means, and its values."""
-    name, arguments = node["name"], node.get("params", [])
-    prepared = sql.prepared.get(name)
-    if prepared is None:
-        raise UndefinedStatement(f'prepared statement "{name}" does not exist')
-    values = list(sql.run(statement.inner(query_of(arguments)), parameters).fetchall()[0]) if arguments else []
-    if prepared.types:
-        if len(values) != len(prepared.types):
-            raise SyntaxFailure(f'wrong number of parameters for prepared statement "{name}": expected '
-                                f"{len(prepared.types)} parameters but got {len(values)}")
-        values = [caster(type_of_value(value), type_, False)(value)
-                  for value, type_ in zip(values, prepared.types, strict=True)]
-    return prepared.statement, values
-
-
-def _execute(sql: SqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
-    return sql.run(*prepared_call(sql, statement, node, parameters))
-
-
-def _deallocate(sql: SqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
-    if "isall" in node:
-        sql.prepared.clear()
-        return Result(tag="DEALLOCATE ALL")
-    if sql.prepared.pop(node["name"], None) is None:
-        raise UndefinedStatement(f'prepared statement "{node["name"]}" does not exist', position=node.get("location"))
-    return Result(tag="DEALLOCATE")
-
-
-def _discard(sql: SqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _discard(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
     what = node["target"].removeprefix("DISCARD_")
     if what == "ALL":
         _require_alone(sql, "DISCARD ALL")
@@ -228,14 +169,7 @@ def _discard(sql: SqlSession, _statement: Statement, node: Node, _parameters: Pa
     return Result(tag=f"DISCARD {what}")
 
 
-# -------------------------------------------------------------------- upkeep
-
-def _require_alone(sql: SqlSession, what: str) -> None:
-    if sql.session.in_transaction:
-        raise InvalidTransactionState(f"{what} cannot run inside a transaction block")
-
-
-def _vacuum(sql: SqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _vacuum(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
     """VACUUM and ANALYZE of the tables named, or else of all of the database."""
     tag = "VACUUM" if "is_vacuumcmd" in node else "ANALYZE"
     is_vacuum = tag == "VACUUM"
@@ -262,28 +196,28 @@ def _vacuumed(names: Names, item: Node) -> Table:
     return table
 
 
-def _checkpoint(sql: SqlSession, _statement: Statement, _node: Node, _parameters: Parameters) -> Result:
+def _checkpoint(sql: BaseSqlSession, _statement: Statement, _node: Node, _parameters: Parameters) -> Result:
     sql.session.require(Role.ADMIN, "CHECKPOINT")
     sql.session.engine.store.flush()
     return Result(tag="CHECKPOINT")
 
 
-def _copy(sql: SqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def _copy(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     from phantomdb.frontends.sql import copy
     return copy.run(sql, statement, node, parameters)
 
 
-def _explain(sql: SqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def _explain(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     from phantomdb.frontends.sql import explain
     return explain.run(sql, statement, node, parameters)
 
 
-def _cursor(sql: SqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def _cursor(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     from phantomdb.frontends.sql import cursors
     return cursors.run(sql, statement, node, parameters)
 
 
-def _do(sql: SqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _do(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:
     """DO: runs a block, in a transaction of its own if none is open."""
     options = {item["DefElem"]["defname"]: item["DefElem"]["arg"]["String"]["sval"] for item in node["args"]}
     if options.get("language", "plpgsql") != "plpgsql":
@@ -296,7 +230,7 @@ def _do(sql: SqlSession, statement: Statement, node: Node, _parameters: Paramete
     return Result(tag="DO")
 
 
-def _call(sql: SqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def _call(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     """A procedure, in a transaction of its own where there is none."""
     from phantomdb.frontends.sql import routines, texts
     if not sql.session.in_transaction:
@@ -304,12 +238,13 @@ def _call(sql: SqlSession, statement: Statement, node: Node, parameters: Paramet
     return routines.run_call(sql, node, *sql.bindings(statement, parameters))
 
 
-_Handler = Callable[["SqlSession", Statement, Node, "Parameters"], Result]
+_Handler = Callable[[BaseSqlSession, Statement, Node, Parameters], Result]
 _HANDLERS: Mapping[str, _Handler] = {
     "DoStmt": _do, "CallStmt": _call,
     "TransactionStmt": _transaction, "ConstraintsSetStmt": _set_constraints, "LockStmt": _lock,
-    "VariableSetStmt": lambda sql, _, node, __: settings.run_set(sql, node),
-    "VariableShowStmt": lambda sql, _, node, __: settings.run_show(sql, node),
-    "PrepareStmt": _prepare, "ExecuteStmt": _execute, "DeallocateStmt": _deallocate, "DiscardStmt": _discard,
-    "VacuumStmt": _vacuum, "CheckPointStmt": _checkpoint, "CopyStmt": _copy, "ExplainStmt": _explain,
+    "VariableSetStmt": lambda sql, _, node, __: settings.run_set(sql.session, node, sql.notices),
+    "VariableShowStmt": lambda sql, _, node, __: settings.run_show(sql.session, node),
+    "PrepareStmt": prepared.run_prepare, "ExecuteStmt": prepared.run_execute, "DeallocateStmt": prepared.run_deallocate,
+    "DiscardStmt": _discard, "VacuumStmt": _vacuum, "CheckPointStmt": _checkpoint,
+    "CopyStmt": _copy, "ExplainStmt": _explain,
     "DeclareCursorStmt": _cursor, "FetchStmt": _cursor, "ClosePortalStmt": _cursor}

@@ -10,7 +10,8 @@ from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import QueryError
-from phantomdb.frontends.sql.definitions import ChangeCatalog, Clear, Definition, DefinitionBinder, Fill, Restart
+from phantomdb.frontends.sql.definitions import DefinitionBinder
+from phantomdb.frontends.sql.definitions_steps import ChangeCatalog, Clear, Definition, Fill, Restart
 from phantomdb.frontends.sql.names import Names
 from phantomdb.frontends.sql.parse import split
 from phantomdb.frontends.sql.queries import QueryBinder

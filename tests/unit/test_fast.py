@@ -22,7 +22,8 @@ from phantomdb.core.query.errors import (
 )
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
-from phantomdb.frontends.sql.frontend import BoundStatement, PlanCache, SqlSession
+from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.frontends.sql.plan_cache import BoundStatement, PlanCache
 
 @pytest.fixture
 def db() -> Iterator[phantomdb.Database]:

@@ -12,7 +12,7 @@ from phantomdb.core.catalog.work import (
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import QueryError
 from phantomdb.core.values import ANY, BIGINT, INT, JSON, SMALLINT, TEXT, TIMESTAMPTZ, array, decimal, varchar
-from phantomdb.frontends.sql.definitions import Clear, Restart
+from phantomdb.frontends.sql.definitions_steps import Clear, Restart
 from phantomdb.frontends.sql.frontend import SqlSession
 
 

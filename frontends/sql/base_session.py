@@ -1,0 +1,226 @@
+"""The base of a SQL session: its state, and how it gets the plan of a statement.
+
+Utility statements and blocks run other statements through this class. `SqlSession` (frontend.py) implements it, and
+dispatches to their modules.
+"""
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.bounded import Bounded
+from phantomdb.core.query import context, plan
+from phantomdb.core.query.builder import Builder
+from phantomdb.core.query.errors import FeatureNotSupported, GroupingError, QueryError, SyntaxFailure
+from phantomdb.core.query.fast.plans import prepare
+from phantomdb.core.query.result import Result, RowStream
+from phantomdb.core.query.session import StalePlan
+from phantomdb.core.values import Type
+from phantomdb.frontends.sql import parse
+from phantomdb.frontends.sql.collections import CollectionFields
+from phantomdb.frontends.sql.names import Names
+from phantomdb.frontends.sql.parameters import (
+    PLAIN, Parameters, are_among, equal_parameters, fast_key, is_wide, parameter_types, parameter_values, passed_types,
+)
+from phantomdb.frontends.sql.parse import CHANGES
+from phantomdb.frontends.sql.plan_cache import CACHED_TEXTS, BoundStatement, FastStatements, PlanCache
+from phantomdb.frontends.sql.queries import QueryBinder
+from phantomdb.frontends.sql.settings import SessionConfiguration
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.session import Session
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True)
+class PreparedStatement:
+    """A statement of PREPARE. `types`: as declared, maybe none."""
+
+    statement: parse.Statement
+    types: tuple[Type, ...]
+
+
+class BaseSqlSession(ABC):
+    """The state of SQL over one core session."""
+
+    def __init__(self, session: Session) -> None:
+        self.session = session
+        session.configuration = self.configuration = SessionConfiguration(session)
+        self.prepared: dict[str, PreparedStatement] = {}
+        self.notices: list[str] = []                         # of the last execute()
+        self._plans = session.engine.shared(PlanCache)
+        self._scope: Any = None                              # of the session when _fast was chosen
+        self._fast: FastStatements = Bounded(CACHED_TEXTS)
+
+    # ---------------------------------------------------------------- running
+
+    @abstractmethod
+    def execute(self, text: str, parameters: Parameters = ()) -> Result:
+        """Runs the statements of a text; gives the result of the last. QueryError and its subclasses have the position
+        in the text."""
+
+    @abstractmethod
+    def run(self, statement: parse.Statement, parameters: Parameters = (), key: tuple[Any, ...] | None = None
+            ) -> Result:
+        """Runs one statement; `key`: its fast_key, if it is the whole text."""
+
+    def step(self, text: str, parameters: Sequence[Any]) -> Result:
+        """Runs one statement inside of another one: of a block, or a trigger."""
+        if self.session.scope is not self._scope:
+            self._fast, self._scope = self._plans.fast(self.session), self.session.scope
+        key = None if self.session.only_executor else fast_key(text, parameters)
+        if key is not None and (fast := self._fast.get(key)) is not None and (
+                result := fast.run(self.session, parameters)) is not None:
+            return result
+        statements = self._plans.statements(text)
+        if len(statements) == 1:
+            return self.run(statements[0], parameters, key)
+        result = Result()
+        for statement in statements:                         # of EXECUTE
+            result = self.run(statement, parameters)
+        return result
+
+    def stream(self, statement: str | parse.Statement, use: Callable[[RowStream], T], parameters: Parameters = ()) -> T:
+        """Runs one statement and calls `use` with its rows, which may be more than memory holds.
+        FeatureNotSupported: it gives no rows. Raises the errors of the statement, and those of `use`."""
+        if isinstance(statement, str):
+            statements = self._plans.statements(statement)
+            if len(statements) != 1:
+                raise SyntaxFailure("one statement is expected here")
+            statement = statements[0]
+        if statement.kind == "SelectStmt" and not statement.is_select_into:
+            def work(bound: BoundStatement) -> T:
+                values = parameter_values(bound.keys, parameters)
+                if isinstance(bound.statement, plan.Query) and bound.statement.locks is None:
+                    return self.session.stream(bound.statement, values, use, bound.version)
+                result = self.session.execute(bound.statement, values, bound.tag, bound.used, bound.version)
+                return use(_with_rows(result))
+
+            return self.bound(statement, parameters, work)
+        return use(_with_rows(self.run(statement, parameters)))
+
+    def _learn(self, key: tuple[Any, ...] | None, bound: BoundStatement, parameters: Parameters) -> None:
+        """Keeps the fast statement for the next run, if there is one."""
+        fast = bound.fast
+        if fast is None or key is None or bound.keys != tuple(range(len(bound.keys))) or not (
+                fast.is_exact or (are_among(PLAIN, key[1:]) and not any(map(is_wide, parameters)))):
+            return
+        other = self._fast.get(key[0])
+        # the first one of a text is found by the text alone, further ones by the classes of the parameters, too
+        is_first = other is None or other is fast or not other.is_for(fast.catalog)
+        known_by = key[0] if fast.is_exact and is_first else key
+        if self._fast.get(known_by) is not fast:
+            self._fast.put(known_by, fast)
+
+    # ---------------------------------------------------------------- binding
+
+    def names(self) -> Names:
+        """Names as they stand for the next statement."""
+        return Names(self.session.catalog, self.session.name, self.session.search_path)
+
+    def bindings(self, statement: parse.Statement, parameters: Parameters) -> tuple[list[Any], list[Type]]:
+        """(values, types) of $1, $2, ..."""
+        return (parameter_values(statement.parameters, parameters),
+                parameter_types(statement.parameters, *passed_types(parameters)))
+
+    def bound(self, statement: parse.Statement, parameters: Parameters, use: Callable[[BoundStatement], T]) -> T:
+        """Calls `use` with the plan; again with a new one when the catalog has changed before it could run, or a field
+        of a collection does not have the type that it has elsewhere."""
+        mismatches: Counter[tuple[str, ...]] = Counter()
+        # a value that cannot be sent must not fail the transaction
+        parameter_types(statement.parameters, *passed_types(parameters))
+        while True:
+            with self.session.failing():
+                bound = self.bind(statement, parameters, mismatches)
+            try:
+                return use(bound)
+            except StalePlan:
+                continue
+            except FieldMismatch as error:
+                mismatches[error.label] += 1
+
+    def bind(self, statement: parse.Statement, parameters: Parameters = (),
+             mismatches: Mapping[tuple[str, ...], int] | None = None) -> BoundStatement:
+        """The plan of a query or change, from the cache if it is there. `mismatches`: how often a run has met a field
+        of a collection with another type than the known one."""
+        try:
+            return self._bind(statement, parameters, mismatches)
+        except QueryError as error:
+            statement.placed(error)
+            raise
+
+    def _bind(self, statement: parse.Statement, parameters: Parameters, mismatches: Mapping[tuple[str, ...], int] | None
+              ) -> BoundStatement:
+        catalog = self.session.catalog
+        known = partial(self.session.engine.fields.of, rows=self.session.rows)
+        types, names = passed_types(parameters)
+        key: tuple[Any, ...] = (statement.text, types, names, catalog.version, self.session.name, self.session.scope)
+        same: dict[int, int] = {}
+        if self._plans.bound.get(key, self) is None:
+            same = equal_parameters(statement.parameters, parameters)
+            key = (*key, tuple(same.items()))
+        past = self.past_catalogs(statement, parameters)
+        if past:
+            key = (*key, tuple([then.version for then in past.values()]))
+        if not mismatches and (cached := self._plans.bound.get(key)) is not None and all(
+                known(catalog.table(table)).version == version for table, version in cached.fields.items()):
+            return cached
+        builder = Builder(parameter_types(statement.parameters, types, names))
+        builder.mismatches, builder.same_parameters, builder.is_kept = dict(mismatches or {}), same, True
+        fields = CollectionFields(known)
+        queries = QueryBinder(builder, Names(catalog, self.session.name, self.session.search_path, fields),
+                              statement.as_of, may_have_steps=True)
+        queries.past = self.names_then(past, fields)
+        queries.asks_system_columns = statement.asks_system_columns
+        bound: plan.Statement
+        try:
+            # for moments written without a zone
+            with context.use(context.StatementContext(timezone=self.session.scope[1])):
+                if statement.kind in CHANGES:
+                    from phantomdb.frontends.sql.changes import ChangeBinder
+                    bound, tag = ChangeBinder(queries).bind(statement.node), CHANGES[statement.kind]
+                else:
+                    bound, tag = queries.settled(queries.bind(statement.node, may_lock=True)), "SELECT"
+            queries.require_moments_used()
+            if queries.calls_blocks:
+                from phantomdb.frontends.sql.functions import with_rights
+                bound = with_rights(bound)
+            if queries.steps:
+                bound = plan.Steps(tuple(queries.steps), bound)
+        except GroupingError:
+            if same or not equal_parameters(statement.parameters, parameters):
+                raise
+            self._plans.bound.put(key, None)                 # GROUP BY f(?) means the f(?) of the SELECT list
+            return self._bind(statement, parameters, mismatches)
+        used = tuple(sorted(queries.names.used))
+        # a fast statement would not notice new fields of a collection, or that other parameters are equal
+        is_plain = not (fields.versions and fields.are_decisive) and not same
+        fast = prepare(bound, self.session.executor.prepared, catalog, tag, used) if is_plain else None
+        entry = BoundStatement(bound, statement.parameters, tag, used, fast, catalog.version, fields.versions)
+        self._plans.bound.put(key, entry)
+        return entry
+
+    def names_then(self, past: Mapping[int, Catalog], fields: CollectionFields) -> dict[int, Names]:
+        return {location: Names(then, self.session.name, self.session.search_path, fields)
+                for location, then in past.items()}
+
+    def past_catalogs(self, statement: parse.Statement, parameters: Parameters) -> dict[int, Catalog]:
+        """The catalogs of the moments in AS OF; empty without the values of the parameters."""
+        if not statement.as_of or len(parameters) < len(statement.parameters):
+            return {}
+        from phantomdb.frontends.sql import past
+        return past.catalogs(self.session, statement, parameter_types(statement.parameters, *passed_types(parameters)),
+                             parameter_values(statement.parameters, parameters))
+
+
+def _with_rows(result: Result) -> Result:
+    if not result.has_rows:
+        raise FeatureNotSupported("a statement that gives no rows cannot be used here; add RETURNING")
+    return result

@@ -1,0 +1,149 @@
+"""The parameters of a statement: their types for binding, and their values for a run."""
+from __future__ import annotations
+
+import datetime
+from collections.abc import Callable, Collection, Mapping, Sequence
+from decimal import Decimal
+from typing import Any
+
+from phantomdb.core.query.builder import type_of_value
+from phantomdb.core.query.errors import UndefinedParameter
+from phantomdb.core.values import BIGINT, INT, TYPES_BY_CLASS, Interval, Kind, Type, array, uuid_class
+
+Parameters = Sequence[Any] | Mapping[str, Any]
+
+
+def passed_types(parameters: Parameters) -> tuple[tuple[Type, ...], tuple[str, ...]]:
+    """(types, names); without names the parameters are positional."""
+    if isinstance(parameters, Mapping):
+        return tuple([type_of_value(value) for value in parameters.values()]), tuple(parameters)
+    return tuple([type_of_value(value) for value in parameters]), ()
+
+
+def parameter_types(keys: Sequence[int | str], types: Sequence[Type], names: Sequence[str]) -> list[Type]:
+    """The type of $1, $2, ..."""
+    result = []
+    for key in keys:
+        if isinstance(key, str):
+            if key not in names:
+                raise UndefinedParameter(f'no value was given for parameter ":{key}"')
+            result.append(types[names.index(key)])
+        elif key >= len(types) or names:
+            raise UndefinedParameter(f"there is no parameter ${key + 1}: {len(types)} values were given"
+                                     f"{_row_hint(types)}")
+        else:
+            result.append(types[key])
+    if not names and len(types) > (used := max([key + 1 for key in keys if isinstance(key, int)], default=0)):
+        raise UndefinedParameter(f"{len(types)} values were given for {used} parameters{_row_hint(types)}")
+    return result
+
+
+def equal_parameters(keys: Sequence[int | str], parameters: Parameters) -> dict[int, int]:
+    """Numbers of parameters -> the first one with the same value."""
+    values = parameter_values(keys, parameters)
+    return {index: first for index, value in enumerate(values) if value is not None
+            and (first := next(i for i, other in enumerate(values) if other.__class__ is value.__class__
+                               and other == value)) < index}
+
+
+def _row_hint(types: Sequence[Type]) -> str:
+    """A hint, if each value looks like a row."""
+    is_meant = len(types) > 1 and all(type_.kind in (Kind.ARRAY, Kind.JSON) for type_ in types)
+    return "; for many rows there is executemany() of a cursor (phantomdb.dbapi)" if is_meant else ""
+
+
+def representative(rows: Sequence[Parameters]) -> Parameters | None:
+    """One row of values whose types are those of all rows; None: the types differ."""
+    first = rows[0]
+    if isinstance(first, Mapping):
+        if any(not isinstance(row, Mapping) or row.keys() != first.keys() for row in rows):
+            return None
+        named: list[Any] = list(rows)
+        typical = {name: _typical([row[name] for row in named]) for name in first}
+        return None if any(value is _MIXED for value in typical.values()) else typical
+    if any(isinstance(row, Mapping) or len(row) != len(first) for row in rows):
+        return None
+    values = [_typical(column) for column in zip(*rows, strict=True)]
+    return None if any(value is _MIXED for value in values) else values
+
+
+_MIXED = object()
+
+
+def _typical(values: Sequence[Any]) -> Any:
+    """One of the values, whose type fits all; _MIXED: no type does."""
+    classes = {value.__class__ for value in values} - {None.__class__}
+    if not classes:
+        return None
+    if len(classes) > 1 or not are_among(_UNIFORM, classes):
+        return _MIXED
+    there = [value for value in values if value is not None]
+    if classes == {list}:
+        # an empty list fits any type
+        types = {type_of_value(value): value for value in [value for value in there if value] or there}
+        if len(types) > 1 and not types.keys() <= {array(INT), array(BIGINT)}:
+            return _MIXED
+        return types[max(types, key=lambda type_: type_ == array(BIGINT))]
+    if classes == {datetime.datetime}:                       # with a zone it has another type
+        return there[0] if len({value.tzinfo is None for value in there}) == 1 else _MIXED
+    if classes == {datetime.time} and any(value.tzinfo for value in there):
+        return _MIXED                                        # own_values() turns them into texts
+    if classes != {int}:
+        return there[0]
+    widest = max(there, key=lambda value: value if value >= 0 else ~value)
+    return widest if not is_wide(widest) or all(map(is_wide, there)) else _MIXED
+
+
+# Classes whose values have one type. Of whole numbers, one of 64 bits serves for smaller ones too; of lists, each has
+# the type that its items give it.
+_UNIFORM = {*TYPES_BY_CLASS, datetime.timedelta, dict, list}
+# Classes that say enough about the type of a parameter for a fast statement that converts it.
+PLAIN = {*TYPES_BY_CLASS, None.__class__}
+
+
+def are_among(known: set[type], classes: Collection[type]) -> bool:
+    """Adds the class of UUIDs when its module is loaded: loading it takes 2 ms, and before that there are none."""
+    if known.issuperset(classes):
+        return True
+    uuids = uuid_class()
+    if uuids is None or uuids in known:
+        return False
+    known.add(uuids)
+    return known.issuperset(classes)
+
+
+def fast_key(text: str, parameters: Parameters) -> tuple[Any, ...] | None:
+    """The text and the classes of the parameters; None: they are named."""
+    if parameters.__class__ is tuple or parameters.__class__ is list:
+        return text, *map(type, parameters)
+    return None
+
+
+def parameter_values(keys: Sequence[int | str], parameters: Parameters) -> list[Any]:
+    untyped: Any = parameters
+    return [_value(untyped[key]) for key in keys]
+
+
+def _value(value: Any) -> Any:
+    """A parameter as a value of the type that it was bound with (type_of_value)."""
+    convert = _CONVERSIONS.get(value.__class__)
+    return value if convert is None else convert(value)
+
+
+def is_wide(value: Any) -> bool:
+    """Whether it is a whole number over 64 bits: it was bound as a numeric."""
+    return type(value) is int and not -1 << 63 <= value < 1 << 63
+
+
+def _items(items: Sequence[Any]) -> list[Any]:
+    classes = set(map(type, items))
+    if classes == {str} or (classes == {int} and not is_wide(min(items)) and not is_wide(max(items))):
+        return list(items)                                   # long lists of identifiers
+    return [_value(item) for item in items]
+
+
+_CONVERSIONS: dict[type, Callable[[Any], Any]] = {
+    int: lambda value: Decimal(value) if is_wide(value) else value,
+    datetime.timedelta: lambda value: Interval(0, value.days, value.seconds * 1_000_000 + value.microseconds),
+    bytearray: bytes, memoryview: bytes,
+    list: _items, tuple: _items}

@@ -1,0 +1,65 @@
+"""The caches that all SQL sessions of a database share: parsed texts, plans, fast statements and templates."""
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core.bounded import Bounded
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
+from phantomdb.core.query import plan
+from phantomdb.core.query.fast.statements import FastStatement
+from phantomdb.frontends.sql import parse
+from phantomdb.frontends.sql.lifting import Template
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.session import Session
+
+CACHED_TEXTS = 1000
+CACHED_PATHS = 100
+CACHED_CHARACTERS = 100_000              # of a text; longer ones are not kept, since their trees are large
+
+# The key is the text, or (text, class of each parameter) if the statement fits only those classes.
+FastStatements = Bounded[Any, FastStatement]
+
+
+@dataclass(frozen=True, slots=True)
+class BoundStatement:
+    """A statement ready to run."""
+
+    statement: plan.Statement
+    keys: tuple[int | str, ...]          # indexes or names of the user's parameters for $1, $2, ...
+    tag: str
+    used: tuple[int, ...]                # ids of the relations it names, views among them
+    fast: FastStatement | None           # the fast path, if it has one
+    version: int                         # of the catalog it was bound with
+    fields: Mapping[int, int]            # versions of the known fields of collections that it was bound with
+
+
+class PlanCache:
+    """The plans of one database, which all sessions share."""
+
+    def __init__(self) -> None:
+        self._texts: Bounded[str, list[parse.Statement]] = Bounded(CACHED_TEXTS)
+        self._fast: Bounded[Any, FastStatements] = Bounded(CACHED_PATHS)
+        # None: the statement has a plan for each way in which its parameters are equal
+        self.bound: Bounded[Any, BoundStatement | None] = Bounded(CACHED_TEXTS)
+        self.templates: Bounded[str, Template | None] = Bounded(CACHED_TEXTS)          # by shape; None: seen once
+
+    def fast(self, session: Session) -> FastStatements:
+        """The fast statements that this session shares with those that look up names in the same schemas. A session
+        with temporary tables has its own."""
+        if TEMPORARY_SCHEMA in session.search_path:
+            return Bounded(CACHED_TEXTS)
+        key = session.name, session.scope
+        statements = self._fast.get(key)
+        return self._fast.put(key, Bounded(CACHED_TEXTS)) if statements is None else statements
+
+    def statements(self, text: str) -> list[parse.Statement]:
+        statements = self._texts.get(text)
+        if statements is None:
+            statements = parse.split(text)
+            # Definitions seldom come twice, and the trees of a migration would push out those of queries.
+            if len(text) <= CACHED_CHARACTERS and not (statements and statements[0].word in parse.DEFINITIONS):
+                self._texts.put(text, statements)
+        return statements
