@@ -26,7 +26,7 @@ from phantomdb.core.query.result import Result, result_of
 from phantomdb.core.values import JSON, TEXT
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.explain_plans import ExplainedNode, Operators, Tree, of_rows
-from phantomdb.frontends.sql.parameters import Parameters
+from phantomdb.frontends.sql.parameters import Parameters, parameter_values
 from phantomdb.frontends.sql.parse import Node, Statement, location_of
 from phantomdb.frontends.sql.plan_cache import BoundStatement
 from phantomdb.frontends.sql.prepared import prepared_call
@@ -80,7 +80,7 @@ def _options(nodes: list[Node]) -> dict[str, str]:
 def _measured(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> tuple[list[Profile], dict[str, Any]]:
     """Runs the statement. (profiles of its queries, figures of the whole)"""
     session = sql.session
-    values = [parameters[key] for key in bound.keys]
+    values = parameter_values(bound.keys, parameters)
     statement = bound.statement
     store = session.engine.store
     before = store.stats()

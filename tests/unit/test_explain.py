@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -155,3 +156,10 @@ def test_verbose_and_prepared(database: phantomdb.Database) -> None:
 def test_errors(database: phantomdb.Database, text: str, kind: type[Exception]) -> None:
     with pytest.raises(kind):
         database.sql(text)
+
+
+def test_analyze_converts_parameters_as_the_statement_does() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE t (span interval, data bytea, wide numeric)")
+        db.sql("EXPLAIN ANALYZE INSERT INTO t VALUES (?, ?, ?)", [timedelta(1), bytearray(b"a"), 1 << 70])
+        assert db.sql("SELECT span::text, data, wide FROM t").fetchall() == [("1 day", b"a", 1 << 70)]
