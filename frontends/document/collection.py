@@ -34,7 +34,8 @@ from phantomdb.frontends.document.errors import (
     DuplicateKey, IndexNotFound, InvalidOptions, NamespaceExists, NamespaceNotFound,
 )
 from phantomdb.frontends.document.filters import TRUE, compile_filter
-from phantomdb.frontends.document.indexes import ID_INDEX, definition, described, existing, generated_name
+from phantomdb.frontends.document.index_names import ID_INDEX, generated_name
+from phantomdb.frontends.document.indexes import definition, described, existing
 from phantomdb.frontends.document.names import check_name, find, renamed, table_in
 from phantomdb.frontends.document.operations import Delete, FilterArgument, Insert, Outcome, Projection, Update
 from phantomdb.frontends.document.pipelines import Aggregation, writes

@@ -1,64 +1,30 @@
-"""Indexes by PyMongo's names and options, over paths of a collection or columns of a SQL table.
-
-    create_index([("city", 1), ("age", -1)], unique=True)      index "city_1_age_-1", kept as "person.city_1_age_-1"
-
-The catalog needs names that are unique in a schema, MongoDB only in a collection: so the name of the collection comes
-first. A generated name that would be too long is stored as a hash, and generated again from the keys.
-"""
+"""Indexes by PyMongo's names and options, over paths of a collection or columns of a SQL table: from the arguments of
+create_index() to a definition for the catalog, and back to what list_indexes() returns."""
 from __future__ import annotations
 
-import json
-from binascii import crc32
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from bson.json_util import RELAXED_JSON_OPTIONS, dumps, loads
+from bson.json_util import RELAXED_JSON_OPTIONS, dumps
 
 from phantomdb.core._ext.values.document import encode
 from phantomdb.core.catalog.constraints import IndexDefinition
-from phantomdb.core.catalog.names import MAX_NAME_BYTES
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Index, IndexColumn, StoredExpression, Table
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY, IndexColumn, StoredExpression
 from phantomdb.core.query import plan
 from phantomdb.core.query.functions.documents import NAME
 from phantomdb.core.values import ANY, BOOL, BYTES, JSON
-from phantomdb.frontends.document.conjuncts import Conjunct, has_operators
 from phantomdb.frontends.document.errors import (
     BadValue, CannotCreateIndex, CommandNotSupported, IndexKeySpecsConflict, IndexOptionsConflict,
 )
 from phantomdb.frontends.document.filters import Tree, compile_filter
-from phantomdb.frontends.document.values import Document, order_key
+from phantomdb.frontends.document.index_names import ID_INDEX, generated_name, stored_name
+from phantomdb.frontends.document.partial_indexes import SPARSE, filter_of
+from phantomdb.frontends.document.tables import DocumentTable
+from phantomdb.frontends.document.values import Document
 
-if TYPE_CHECKING:
-    from phantomdb.frontends.document.tables import DocumentTable
-
-ID_INDEX = "_id_"
-SPARSE = "sparse"                        # the text of the predicate of a sparse index
-_LONG = ".~"                             # precedes the hash of a name that was too long
 _KNOWN = {"name", "key", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds"}
 _IDENTITY = ("unique", "sparse", "partialFilterExpression")      # they distinguish indexes over the same keys
 _WITHOUT_EFFECT = {"background", "v", "comment", "commitQuorum", "maxTimeMS"}
-
-
-def generated_name(keys: list[tuple[str, Any]]) -> str:
-    return "_".join(f"{path}_{direction}" for path, direction in keys)
-
-
-def stored_name(collection: str, name: str, keys: list[tuple[str, Any]]) -> str:
-    """The name in the catalog. CannotCreateIndex: it is too long."""
-    whole = f"{collection}.{name}"
-    if len(whole.encode()) <= MAX_NAME_BYTES:
-        return whole
-    if name != generated_name(keys):
-        raise CannotCreateIndex(f"the index name {name!r} is too long: with the collection's name it has more than "
-                                f"{MAX_NAME_BYTES} bytes")
-    return f"{collection.encode()[:40].decode(errors='ignore')}{_LONG}{crc32(name.encode()):08x}"
-
-
-def shown_name(table: Table, name: str, keys: list[tuple[str, int]]) -> str:
-    """The name that users see."""
-    if _LONG in name:
-        return generated_name(keys)
-    return name.removeprefix(f"{table.name}.")
 
 
 def definition(table: DocumentTable, document: Mapping[str, Any]) -> IndexDefinition:
@@ -160,83 +126,8 @@ def described(table: DocumentTable) -> list[Document]:
             if index.predicate.text == SPARSE:
                 document["sparse"] = True
             else:
-                document["partialFilterExpression"] = _shown(index.predicate.text)
+                document["partialFilterExpression"] = filter_of(index.predicate.text)
         if index.ttl_s is not None:
             document["expireAfterSeconds"] = index.ttl_s if index.ttl_s % 1 else int(index.ttl_s)
         documents.append(document)
     return documents
-
-
-def _shown(text: str) -> Any:
-    """The filter of a partial index; a condition from SQL as its text."""
-    try:
-        return loads(text)
-    except json.JSONDecodeError:
-        return text
-
-
-# -------------------------------------------------------------------- partial indexes
-
-def has_all(index: Index, paths: list[str], conjuncts: tuple[Conjunct, ...]) -> bool:
-    """Whether the index has every document for which the conjuncts hold."""
-    if index.predicate is None:
-        return True
-    conjuncts = tuple(item for item in conjuncts if not item.denies)
-    if index.predicate.text == SPARSE:
-        return any(_is_there(conjuncts, path) for path in paths)
-    wanted = _shown(index.predicate.text)
-    return isinstance(wanted, Mapping) and _implied(wanted, conjuncts)
-
-
-def _is_there(conjuncts: tuple[Conjunct, ...], path: str) -> bool:
-    """Whether the conjuncts need a field at the path. Equality with null does not: a missing field matches, too."""
-    return any(item.path == path and (item.operator == "exists" or (
-        item.value is not None and (item.operator != "in" or None not in item.value))) for item in conjuncts)
-
-
-def _implied(wanted: Mapping[str, Any], conjuncts: tuple[Conjunct, ...]) -> bool:
-    for path, condition in wanted.items():
-        if path == "$and":
-            if not all(_implied(item, conjuncts) for item in condition):
-                return False
-        elif path.startswith("$") or not all(
-                _follows(path, operator, value, conjuncts)
-                for operator, value in (condition.items() if has_operators(condition) else [("$eq", condition)])):
-            return False
-    return True
-
-
-_HOLDS = {"$eq": lambda order: order == 0, "$gt": lambda order: order > 0, "$gte": lambda order: order >= 0,
-          "$lt": lambda order: order < 0, "$lte": lambda order: order <= 0}
-_STRICTER = {"$gt": ("gt",), "$gte": ("gt", "gte"), "$lt": ("lt",), "$lte": ("lt", "lte")}
-
-
-def _follows(path: str, operator: str, value: Any, conjuncts: tuple[Conjunct, ...]) -> bool:
-    if operator == "$exists":
-        return bool(value) and _is_there(conjuncts, path)
-    if operator not in _HOLDS:
-        return False
-    bound = order_key(value)
-    for item in conjuncts:
-        if item.path != path or item.operator in ("exists", "missing"):
-            continue
-        values = item.value if item.operator == "in" else [item.value]
-        keys = [order_key(one) for one in values]
-        if any(key[0] != bound[0] for key in keys):
-            continue
-        if item.operator in ("eq", "in"):
-            if all(_HOLDS[operator](_compared(key, bound)) for key in keys):
-                return True
-        elif item.operator in _STRICTER.get(operator, ()):
-            order = _compared(keys[0], bound)
-            if order == 0 or (order > 0) == (operator[1] == "g"):
-                return True
-        elif operator in ("$gt", "$lt") and item.operator == operator[1:] + "e":
-            order = _compared(keys[0], bound)
-            if order != 0 and (order > 0) == (operator == "$gt"):
-                return True
-    return False
-
-
-def _compared(a: Any, b: Any) -> int:
-    return 0 if a == b else 1 if a > b else -1

@@ -11,7 +11,7 @@ from phantomdb.core.catalog.keys import VERSION_KEY
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table
 from phantomdb.core.query.errors import UndefinedSchema, WrongObjectType
 from phantomdb.core.roles import Role
-from phantomdb.frontends.document.indexes import stored_name
+from phantomdb.frontends.document.index_names import stored_name
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog

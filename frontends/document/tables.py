@@ -3,8 +3,7 @@
     collection     _id                 the key; one column stores all other fields as they are
     SQL table      its columns         are the fields, with types and constraints; any other field is an error
                    _id                 is the primary key, if no column has that name: its value, or an object for
-                   several
-                                       columns; without a primary key the number of the row
+                                       several columns; without a primary key the number of the row
 
 All threads share one object for each definition of a table.
 """
@@ -35,11 +34,12 @@ from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import DEFAULT
 from phantomdb.core.values import ANY, JSON, JSON_NULL, Kind, Type, Value
 from phantomdb.frontends.document import values
-from phantomdb.frontends.document.access import class_range, denied_ranges
 from phantomdb.frontends.document.conjuncts import Conjunct
 from phantomdb.frontends.document.errors import ImmutableField, InvalidIdField, TypeMismatch, UnknownField
 from phantomdb.frontends.document.filters import Filter, Tree
-from phantomdb.frontends.document.indexes import ID_INDEX, has_all, shown_name
+from phantomdb.frontends.document.index_names import ID_INDEX, shown_name
+from phantomdb.frontends.document.key_ranges import class_range, denied_ranges
+from phantomdb.frontends.document.partial_indexes import has_all
 from phantomdb.frontends.document.validators import Validator
 from phantomdb.frontends.document.values import MISSING, Document
 
