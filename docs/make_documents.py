@@ -8,10 +8,10 @@ from phantomdb.frontends.document import (
     accumulators,
     expressions,
     filters,
+    json_schema,
     stages,
     stages_windows,
     update_operators,
-    validators,
 )
 
 PAGE = Path(__file__).with_name("documents.md")
@@ -46,7 +46,7 @@ def rows() -> Iterator[str]:
         yield row(f"expressions: {title}",
                   [operator.name for operator in expressions.OPERATORS.values() if operator.family == family])
     yield row("expressions that are not there", [], expressions.UNSUPPORTED)
-    yield row("keywords of $jsonSchema", validators.SCHEMA_KEYWORDS, validators.UNSUPPORTED_SCHEMA_KEYWORDS)
+    yield row("keywords of $jsonSchema", json_schema.SCHEMA_KEYWORDS, json_schema.UNSUPPORTED_SCHEMA_KEYWORDS)
 
 
 def page() -> str:

@@ -4,14 +4,15 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from phantomdb.frontends.document.accumulator_states import SIMPLE, percentile_shares
 from phantomdb.frontends.document.expression_base import Compile, Evaluate, compile_named, fail, in_time, plain, special
+from phantomdb.frontends.document.expressions_arrays import percentiles
 
 
 def _gathering(name: str) -> None:
     @plain(name, 0, None, loops=True)
     def function(*items: Any) -> Any:
-        from phantomdb.frontends.document.accumulators import start_state
-        state = start_state(name)
+        state = SIMPLE[name]()
         for item in items[0] if len(items) == 1 and isinstance(items[0], list | tuple) else items:
             state.add(item)
         return state.result()
@@ -23,8 +24,6 @@ for _name in ("$sum", "$avg", "$min", "$max", "$stdDevPop", "$stdDevSamp"):
 
 def _share(name: str) -> Callable[[Any, Compile], Evaluate]:
     def compile_share(argument: Any, compile_: Compile) -> Evaluate:
-        from phantomdb.frontends.document.accumulators import percentile_shares
-        from phantomdb.frontends.document.expressions_arrays import percentiles
         if not isinstance(argument, Mapping):
             raise fail(7436201, f"{name} requires an object as its argument")
         compile_named(name, argument, ("input", "method") if name == "$median" else ("input", "method", "p"), (),

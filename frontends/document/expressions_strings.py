@@ -27,7 +27,7 @@ from phantomdb.frontends.document.expression_base import (
     plain,
     special,
 )
-from phantomdb.frontends.document.filters import compile_pattern
+from phantomdb.frontends.document.operands import compile_pattern
 from phantomdb.frontends.document.values import MISSING, Document
 
 _BLANKS = "\0 \t\n\v\f\r\u00a0\u1680" + "".join(map(chr, range(0x2000, 0x200B)))

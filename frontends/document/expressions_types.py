@@ -23,7 +23,7 @@ from phantomdb.frontends.document.expression_base import (
     plain,
     special,
 )
-from phantomdb.frontends.document.filters import TYPE_NUMBERS, whole
+from phantomdb.frontends.document.operands import TYPE_NUMBERS, whole
 from phantomdb.frontends.document.values import DECIMAL_CONTEXT
 
 

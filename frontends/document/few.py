@@ -21,7 +21,8 @@ from phantomdb.core.query.planning.counts import counted
 from phantomdb.core.tables.index_layout import ID_BYTES, after
 from phantomdb.frontends.document.access import AccessPath, Sort
 from phantomdb.frontends.document.documents import Documents, Match, PlainDocuments
-from phantomdb.frontends.document.filters import TRUE, Filter, whole
+from phantomdb.frontends.document.filters import TRUE, Filter
+from phantomdb.frontends.document.operands import whole
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.stage_base import Pipeline

@@ -19,12 +19,11 @@ from bson import ObjectId
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core._ext.rows.matcher import Matcher
 from phantomdb.core.query import context
-from phantomdb.core.query.errors import InvalidRegularExpression
-from phantomdb.core.query.functions.expressions import Expression
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.conjuncts import Conjunct, FilterTerms, has_operators, is_regex, option_flags
-from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, InvalidRegex, of_some_depth
-from phantomdb.frontends.document.expression_base import CHECK
+from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, of_some_depth
+from phantomdb.frontends.document.expression_base import CHECK, is_true
+from phantomdb.frontends.document.operands import compile_pattern, type_mask, whole
 from phantomdb.frontends.document.values import Document, Regex
 
 Tree = tuple[Any, ...]
@@ -91,42 +90,7 @@ def _compile(filter_: Mapping[str, Any], variables: dict[str, Any]) -> Filter:
                   choices=tuple(terms.choices), variables=variables)
 
 
-# -------------------------------------------------------------------- regular expressions
-
-def compile_pattern(pattern: str, flags: int) -> Expression:
-    """A regular expression of PCRE, whose search has a time limit. InvalidRegex: it cannot be read."""
-    translated = re.sub(r"\(\?<(?![=!])", "(?P<", pattern)          # a named group
-    translated = re.sub(r"(?<!\\)((?:\\\\)*)\\z", r"\1\\Z", translated)
-    leading = re.match(r"\(\*[A-Z_]+\)", translated)                # (*UCP) and the like: always so for str
-    try:
-        return Expression(translated[leading.end():] if leading else translated, flags & ~re.LOCALE, pattern)
-    except InvalidRegularExpression as error:
-        raise InvalidRegex(f"Regular expression is invalid: {error}") from None
-
-
 # -------------------------------------------------------------------- operators
-
-def whole(value: Any) -> int | None:
-    """A whole number within 64 bits as an int; None: the value is something else."""
-    if not values.is_number(value):
-        return None
-    number = values.number_of(value)
-    if isinstance(number, float) and not math.isfinite(number):
-        return None
-    if not isinstance(number, int | float) and not number.is_finite():
-        return None
-    integer = int(number)
-    return integer if integer == number and -1 << 63 <= integer < 1 << 63 else None
-
-
-def is_true(value: Any) -> bool:
-    """Whether a value counts as true: all except false, null, missing and zero."""
-    if value is None or value is values.MISSING or value is False:
-        return False
-    if values.is_number(value):
-        return bool(values.number_of(value) != 0)
-    return True
-
 
 def _with_lists(parts: list[Tree]) -> list[Tree]:
     """The alternatives, with all equalities of one path merged into a list, which can be looked up."""
@@ -199,7 +163,7 @@ class _Reader:
         return ("whole", lambda document: is_true(expression(document)))
 
     def schema(self, value: Any) -> Tree:
-        from phantomdb.frontends.document.validators import compile_schema
+        from phantomdb.frontends.document.json_schema import compile_schema
         self.calls_python = True
         test, variables = compile_schema(value), self.variables
 
@@ -393,34 +357,3 @@ _OPERATORS: dict[str, _Method] = {
 FILTER_OPERATORS: tuple[str, ...] = ("$and", "$or", "$nor", "$expr", "$jsonSchema", "$comment", "$alwaysTrue",
                                      "$alwaysFalse", "$regex", "$options", *_OPERATORS)
 UNSUPPORTED_FILTER_OPERATORS = _UNSUPPORTED
-
-# -------------------------------------------------------------------- types by name and number
-
-TYPE_NUMBERS: dict[str, int] = {
-    "double": 1, "string": 2, "object": 3, "array": 4, "binData": 5, "undefined": 6, "objectId": 7, "bool": 8,
-    "date": 9, "null": 10, "regex": 11, "dbPointer": 12, "javascript": 13, "symbol": 14, "javascriptWithScope": 15,
-    "int": 16, "timestamp": 17, "long": 18, "decimal": 19, "minKey": -1, "maxKey": 127}
-
-
-def type_mask(value: Any, operator: str) -> int:
-    """The bits of types, given as a name, a number or a list: 1 << MongoDB's number; 20 and 21 for minKey and
-    maxKey."""
-    if isinstance(value, list | tuple):
-        if not value:
-            raise BadValue(f"{operator} must match at least one type")
-        mask = 0
-        for item in value:
-            mask |= type_mask(item, operator)
-        return mask
-    if isinstance(value, str):
-        if value == "number":
-            return 1 << 1 | 1 << 16 | 1 << 18 | 1 << 19
-        if value not in TYPE_NUMBERS:
-            raise BadValue(f"Unknown type name alias: {value} ({operator})")
-        number = TYPE_NUMBERS[value]
-    else:
-        code = whole(value)
-        if code is None or code not in TYPE_NUMBERS.values():
-            raise BadValue(f"Invalid numerical type code: {value} ({operator})")
-        number = code
-    return 1 << {-1: 20, 127: 21}.get(number, number)

@@ -20,7 +20,7 @@ from phantomdb.core.query import plan
 from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import QueryError
 from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, array
-from phantomdb.frontends.document.filters import whole
+from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.plan_expressions import Expressions, quotient
 from phantomdb.frontends.document.plan_values import (
     NAN, NUMBERS, TYPES, Absence, Binding, LookupMatches, NotPlanned, ObjectShape, StoredObject, Value, ValueSemantics,

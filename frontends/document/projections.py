@@ -14,7 +14,8 @@ from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, of_some_depth
 from phantomdb.frontends.document.expression_base import Evaluate, Variables, fail, is_true
 from phantomdb.frontends.document.expressions import compile_evaluate, now
-from phantomdb.frontends.document.filters import Filter, compile_filter, whole
+from phantomdb.frontends.document.filters import Filter, compile_filter
+from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.values import MISSING, Document
 
 Specification = Mapping[str, Any] | Sequence[str]

@@ -10,7 +10,7 @@ from phantomdb.core.query.workspace import Workspace
 from phantomdb.frontends.document.errors import CommandNotSupported, of_some_depth
 from phantomdb.frontends.document.expression_base import Evaluate, Variables, fail
 from phantomdb.frontends.document.expressions import now
-from phantomdb.frontends.document.filters import whole
+from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.values import MISSING, Document, decode, pack
 

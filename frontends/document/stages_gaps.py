@@ -12,7 +12,7 @@ from phantomdb.frontends.document.expression_base import fail, is_null
 from phantomdb.frontends.document.expressions import compile_evaluate, get_path
 from phantomdb.frontends.document.expressions_dates import add_units, unit_of
 from phantomdb.frontends.document.expressions_numbers import combine
-from phantomdb.frontends.document.filters import whole
+from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.paths import Route
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.stage_base import Context, Stage, stage

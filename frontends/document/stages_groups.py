@@ -8,11 +8,12 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from phantomdb.core.query.workspace import SpillPartitions
-from phantomdb.frontends.document.accumulators import Accumulator, First, State, compile_accumulator
+from phantomdb.frontends.document.accumulator_states import First, State
+from phantomdb.frontends.document.accumulators import Accumulator, compile_accumulator
 from phantomdb.frontends.document.errors import CommandNotSupported
 from phantomdb.frontends.document.expression_base import fail
 from phantomdb.frontends.document.expressions import compile_evaluate
-from phantomdb.frontends.document.filters import whole
+from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.stage_base import Context, Stage, evaluated, stage
 from phantomdb.frontends.document.values import MISSING, Document, decode, order_key, pack
 

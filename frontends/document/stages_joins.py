@@ -9,8 +9,9 @@ from phantomdb.frontends.document.conjuncts import is_regex
 from phantomdb.frontends.document.errors import FailedToParse
 from phantomdb.frontends.document.expression_base import fail
 from phantomdb.frontends.document.expressions import compile_evaluate, get_path
-from phantomdb.frontends.document.filters import compile_filter, whole
+from phantomdb.frontends.document.filters import compile_filter
 from phantomdb.frontends.document.hashed import DocumentsByField
+from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.sorting import Empty, path_values
 from phantomdb.frontends.document.stage_base import (
     Context,

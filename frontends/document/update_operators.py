@@ -16,7 +16,8 @@ from phantomdb.frontends.document import values
 from phantomdb.frontends.document.conjuncts import has_operators, is_regex
 from phantomdb.frontends.document.errors import BadValue, FailedToParse, TypeMismatch
 from phantomdb.frontends.document.expressions_numbers import combine
-from phantomdb.frontends.document.filters import compile_filter, whole
+from phantomdb.frontends.document.filters import compile_filter
+from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.paths import Change
 from phantomdb.frontends.document.sorting import compile_sort, direction
 from phantomdb.frontends.document.values import MISSING, order_key, stored
