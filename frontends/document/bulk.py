@@ -16,11 +16,11 @@ from phantomdb.frontends.document import parts
 from phantomdb.frontends.document.documents import Documents, NotPlain
 from phantomdb.frontends.document.errors import DocumentError
 from phantomdb.frontends.document.operations import Delete, Insert, Operation, Update
+from phantomdb.frontends.document.runner import CollectionRunner
 from phantomdb.frontends.document.values import MISSING
 
 if TYPE_CHECKING:
     from phantomdb.core.transactions import Transaction
-    from phantomdb.frontends.document.collection import Collection
 
 
 class Requests:
@@ -48,24 +48,24 @@ class Requests:
         self.operations.append(Delete(selector, is_many=limit == 0, collation=collation, hint=hint, let=self._let))
 
 
-def run(collection: Collection, operations: Sequence[Operation], ordered: bool, session: Transaction | None
+def run(runner: CollectionRunner, operations: Sequence[Operation], ordered: bool, session: Transaction | None
         ) -> dict[str, Any]:
     """PyMongo's raw result. BulkWriteError."""
     try:
-        result = _run(collection, operations, ordered, session)
+        result = _run(runner, operations, ordered, session)
     except LimitExceeded:
-        if collection._runner.session(session).rows is not None:
+        if runner.session(session).rows is not None:
             raise
-        result = _in_parts(collection, operations, ordered)
+        result = _in_parts(runner, operations, ordered)
     if result["writeErrors"]:
         raise BulkWriteError(result)
     return result
 
 
-def _run(collection: Collection, operations: Sequence[Operation], ordered: bool, session: Transaction | None
+def _run(runner: CollectionRunner, operations: Sequence[Operation], ordered: bool, session: Transaction | None
          ) -> dict[str, Any]:
     """Runs the operations in one transaction. LimitExceeded."""
-    is_alone = collection._runner.session(session).rows is None
+    is_alone = runner.session(session).rows is None
 
     def work(documents: Documents) -> dict[str, Any]:
         result = _empty()
@@ -99,10 +99,10 @@ def _run(collection: Collection, operations: Sequence[Operation], ordered: bool,
         return result
 
     creates = any(operation.creates for operation in operations)
-    return collection._runner.write(session, work, creates=creates) or _empty()
+    return runner.write(session, work, creates=creates) or _empty()
 
 
-def _in_parts(collection: Collection, operations: Sequence[Operation], ordered: bool) -> dict[str, Any]:
+def _in_parts(runner: CollectionRunner, operations: Sequence[Operation], ordered: bool) -> dict[str, Any]:
     """Runs the operations in several transactions; the sum of their results."""
     result, count = _empty(), 0
 
@@ -110,12 +110,12 @@ def _in_parts(collection: Collection, operations: Sequence[Operation], ordered: 
         nonlocal count
         if ordered and result["writeErrors"]:
             return
-        for name, value in _run(collection, part, ordered, None).items():
+        for name, value in _run(runner, part, ordered, None).items():
             result[name] += value if isinstance(value, int) else [
                 {**item, "index": item["index"] + count} if "index" in item else item for item in value]
         count += len(part)
 
-    for part in parts.parts_of(collection._runner.session(None), operations, parts.size_of_operation):
+    for part in parts.parts_of(runner.session(None), operations, parts.size_of_operation):
         parts.run_part(part, add)
     return result
 

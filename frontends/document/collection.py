@@ -10,8 +10,9 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
+from bson import ObjectId
 from pymongo.errors import InvalidOperation
 from pymongo.operations import IndexModel
 from pymongo.results import BulkWriteResult, DeleteResult, InsertManyResult, InsertOneResult, UpdateResult
@@ -52,19 +53,29 @@ if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.transactions import Transaction
-    from phantomdb.frontends.document.database import DocumentDatabase
 
 FIRST_BATCH = 101                        # documents, as MongoDB has it
 MANY = 100                               # documents, for which insert_many() creates the collection beforehand
 
 
+class CollectionOwner(Protocol):
+    """What a collection uses of its DocumentDatabase."""
+
+    @property
+    def name(self) -> str: ...
+    def collection(self, name: str) -> Collection: ...
+    def create_collection(self, name: str, **options: Any) -> Collection: ...
+    def list_collections(self, session: Transaction | None, filter: Mapping[str, Any]) -> Iterator[Document]: ...
+    def _core_session(self, transaction: Transaction | None) -> Session: ...
+
+
 class Collection:
     """A collection, as Database.collection() returns it."""
 
-    def __init__(self, database: DocumentDatabase, name: str) -> None:
+    def __init__(self, database: CollectionOwner, name: str) -> None:
         check_name(name)
         self.database, self.name = database, name
-        self._runner = CollectionRunner(database, name)
+        self._runner = CollectionRunner(name, database._core_session)
 
     @property
     def full_name(self) -> str:
@@ -108,7 +119,7 @@ class Collection:
             results = fast.write(core, lambda target: target.insert_all(added))
             if results is not None:
                 return InsertManyResult(results[0], True)
-        bulk.run(self, inserts, ordered, session)
+        bulk.run(self._runner, inserts, ordered, session)
         return InsertManyResult([insert.identity for insert in inserts], True)
 
     # ---------------------------------------------------------------- finding
@@ -184,7 +195,7 @@ class Collection:
             except LimitExceeded:
                 if core.rows is not None:
                     raise
-                parts.aggregate(self, pipeline, let, hint)
+                parts.aggregate(self._runner, pipeline, let, hint, self._replace_collection)
             return CommandCursor(())
 
         def explain() -> Document:
@@ -197,6 +208,23 @@ class Collection:
     def _aggregated(self, session: Transaction | None, aggregation: Aggregation, hint: Any) -> Iterator[Document]:
         with self._runner.read_tables(session) as rows:
             yield from aggregation.run(rows, hint)
+
+    def _replace_collection(self, name: str, documents: Sequence[Document]) -> None:
+        """Replaces all documents of a collection; others see it happen at once. Indexes and validator stay."""
+        database = self.database
+        target, new = database.collection(name), database.collection(f"tmp.out.{ObjectId()}")
+        indexes = [{**index, "key": list(index["key"].items())} for index in target.list_indexes()][1:]
+        try:
+            database.create_collection(new.name, **target.options())
+            if indexes:
+                new.create_indexes([IndexModel(index.pop("key"), **{
+                    option: value for option, value in index.items() if option != "v"}) for index in indexes])
+            new.insert_many(documents)
+            new.rename(name, dropTarget=True)
+        except BaseException:
+            with suppress(Exception):
+                new.drop()
+            raise
 
     def watch(self, pipeline: Pipeline | None = None, full_document: str | None = None,
               resume_after: Mapping[str, Any] | None = None, max_await_time_ms: int | None = None,
@@ -263,7 +291,7 @@ class Collection:
             if not operation.is_many or operation.collation is not None or (
                     self._runner.session(session).rows is not None):
                 raise
-            return parts.change_many(self, operation)
+            return parts.change_many(self._runner, operation)
 
     def find_one_and_update(self, filter: FilterArgument, update: Any, projection: Projection = None,
                             sort: SortArgument | None = None, upsert: bool = False, return_document: bool = False,
@@ -306,7 +334,7 @@ class Collection:
             request._add_to_bulk(gathered)
         if not gathered.operations:
             raise InvalidOperation("No operations to execute")
-        return BulkWriteResult(bulk.run(self, gathered.operations, ordered, session), True)
+        return BulkWriteResult(bulk.run(self._runner, gathered.operations, ordered, session), True)
 
     # ---------------------------------------------------------------- removing
 

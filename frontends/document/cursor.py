@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any, Self, TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, Protocol, Self
 
 from pymongo.errors import InvalidOperation
 
@@ -22,8 +22,8 @@ from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:
     from phantomdb.core.transactions import Transaction
-    from phantomdb.frontends.document.collection import Collection
     from phantomdb.frontends.document.documents import Documents
+    from phantomdb.frontends.document.runner import CollectionRunner
 
 SortArgument = str | Sequence[str | tuple[str, Any]] | Mapping[str, Any]
 # Arguments without effect: how servers keep and send results, and agree on an index.
@@ -65,10 +65,19 @@ def refuse_others(command: str, others: Mapping[str, Any]) -> None:
             raise CommandNotSupported(f"{command}: the argument {name} is not supported")
 
 
+class CursorSource(Protocol):
+    """What a cursor uses of its Collection."""
+
+    _runner: CollectionRunner
+
+    def distinct(self, key: str, filter: Mapping[str, Any] | None, *, session: Transaction | None, collation: Any
+                 ) -> list[Any]: ...
+
+
 class Cursor:
     """A cursor as PyMongo has it: iterate over it once."""
 
-    def __init__(self, collection: Collection, filter: Mapping[str, Any] | None = None,
+    def __init__(self, collection: CursorSource, filter: Mapping[str, Any] | None = None,
                  projection: Mapping[str, Any] | Iterable[str] | None = None, skip: int = 0, limit: int = 0,
                  sort: SortArgument | None = None, hint: Any = None, max_time_ms: int | None = None,
                  session: Transaction | None = None, let: Mapping[str, Any] | None = None, collation: Any = None,

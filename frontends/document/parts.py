@@ -9,21 +9,17 @@ one transaction in MongoDB either: after a failure the finished parts stay.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypeVar
-
-from bson import ObjectId
-from pymongo.operations import IndexModel
 
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.access import AccessPath
 from phantomdb.frontends.document.operations import Delete, Insert, Outcome, Update
 from phantomdb.frontends.document.pipelines import Aggregation
+from phantomdb.frontends.document.runner import CollectionRunner
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
-    from phantomdb.frontends.document.collection import Collection
     from phantomdb.frontends.document.stages import Pipeline
     from phantomdb.frontends.document.values import Document
 
@@ -60,10 +56,10 @@ def size_of_operation(operation: Any) -> int:
     return len(values.encode(operation.document)) if isinstance(operation, Insert) else OPERATION_BYTES
 
 
-def change_many(collection: Collection, operation: Update | Delete) -> Outcome:
+def change_many(runner: CollectionRunner, operation: Update | Delete) -> Outcome:
     """update_many, delete_many."""
-    session, total = collection._runner.session(None), Outcome()
-    with collection._runner.read() as documents:
+    session, total = runner.session(None), Outcome()
+    with runner.read() as documents:
         if documents is None:
             return total
         access = documents.access_path(operation.filter, (), 0, operation.hint)
@@ -72,7 +68,7 @@ def change_many(collection: Collection, operation: Update | Delete) -> Outcome:
 
     def run(part: list[tuple[bytes, int]]) -> None:
         among = AccessPath(ranges=[(prefix + key, prefix + key + b"\0") for key, _ in part])
-        outcome = collection._runner.write(None, lambda documents: operation.run(documents, among)) or Outcome()
+        outcome = runner.write(None, lambda documents: operation.run(documents, among)) or Outcome()
         total.matched += outcome.matched
         total.modified += outcome.modified
         total.removed += outcome.removed
@@ -82,36 +78,19 @@ def change_many(collection: Collection, operation: Update | Delete) -> Outcome:
     return total
 
 
-def aggregate(collection: Collection, pipeline: Pipeline, let: Mapping[str, Any] | None, hint: Any) -> None:
-    """A pipeline that ends with $out or $merge."""
-    session, (verb, argument) = collection._runner.session(None), next(iter(pipeline[-1].items()))
-    with collection._runner.read_tables() as rows:
-        documents = list(Aggregation(session, collection.name, pipeline[:-1], let).run(rows, hint))
+def aggregate(runner: CollectionRunner, pipeline: Pipeline, let: Mapping[str, Any] | None, hint: Any,
+              replace: Callable[[str, Sequence[Document]], None]) -> None:
+    """A pipeline that ends with $out or $merge. `replace`: writes the result of $out to the collection of a name."""
+    session, (verb, argument) = runner.session(None), next(iter(pipeline[-1].items()))
+    with runner.read_tables() as rows:
+        documents = list(Aggregation(session, runner.name, pipeline[:-1], let).run(rows, hint))
     if verb == "$out":
-        _replace(collection, argument if isinstance(argument, str) else argument["coll"], documents)
+        replace(argument if isinstance(argument, str) else argument["coll"], documents)
         return
 
     def merge(part: list[Document]) -> None:
         stages = [{"$documents": [{"$literal": document} for document in part]}, pipeline[-1]]
-        session.run(lambda rows: list(Aggregation(session, collection.name, stages, let).run(rows)))
+        session.run(lambda rows: list(Aggregation(session, runner.name, stages, let).run(rows)))
 
     for part in parts_of(session, documents, lambda document: len(values.encode(document)) + OPERATION_BYTES):
         run_part(part, merge)
-
-
-def _replace(collection: Collection, name: str, documents: Sequence[Document]) -> None:
-    """Replaces all documents of a collection; others see it happen at once. Indexes and validator stay."""
-    database = collection.database
-    target, new = database.collection(name), database.collection(f"tmp.out.{ObjectId()}")
-    indexes = [{**index, "key": list(index["key"].items())} for index in target.list_indexes()][1:]
-    try:
-        database.create_collection(new.name, **target.options())
-        if indexes:
-            new.create_indexes([IndexModel(index.pop("key"), **{
-                option: value for option, value in index.items() if option != "v"}) for index in indexes])
-        new.insert_many(documents)
-        new.rename(name, dropTarget=True)
-    except BaseException:
-        with suppress(Exception):
-            new.drop()
-        raise

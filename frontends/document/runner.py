@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.transactions import Transaction
-    from phantomdb.frontends.document.database import DocumentDatabase
 
 T = TypeVar("T")
 
@@ -50,11 +49,11 @@ class Reading:
 class CollectionRunner:
     """The runner of one collection. All threads may share it."""
 
-    __slots__ = ("_name", "fast", "session")
+    __slots__ = ("fast", "name", "session")
 
-    def __init__(self, database: DocumentDatabase, name: str) -> None:
-        self._name = name
-        self.session = database._core_session                # (transaction or None) -> the session in which a call runs
+    def __init__(self, name: str, session: Callable[[Transaction | None], Session]) -> None:
+        """`session`: returns the session in which a call runs, given the call's transaction or None."""
+        self.name, self.session = name, session
         self.fast: FastCollection | None = None              # for the catalog that a call saw last
 
     # ---------------------------------------------------------------- reading
@@ -72,7 +71,7 @@ class CollectionRunner:
                 rows = core.rows_of(snapshot)
             elif core.is_failed:
                 raise TransactionAborted
-            table = table_in(core, rows, self._name)
+            table = table_in(core, rows, self.name)
             if table is None:
                 return Reading(None, snapshot)
             self._learn(core, rows.catalog, table)
@@ -119,11 +118,11 @@ class CollectionRunner:
             return results[0]
 
         def run(rows: RowTransaction) -> T | None:
-            table = table_in(core, rows, self._name)
+            table = table_in(core, rows, self.name)
             if table is None:
                 if not creates:
                     return None
-                table = create(core, rows, self._name, least=Role.WRITER)
+                table = create(core, rows, self.name, least=Role.WRITER)
             else:
                 self._learn(core, rows.catalog, table)
             documents = RowDocuments(rows, core.engine, document_table(core.engine, table))
@@ -140,9 +139,9 @@ class CollectionRunner:
         core = self.session(transaction)
 
         def run(rows: RowTransaction) -> T | None:
-            table = table_in(core, rows, self._name)
+            table = table_in(core, rows, self.name)
             if table is None and creates:
-                table = create(core, rows, self._name)
+                table = create(core, rows, self.name)
             return None if table is None else work(core, rows, table)
 
         return core.run(run)
@@ -151,8 +150,8 @@ class CollectionRunner:
 
     def prepare_fast(self, core: Session) -> None:
         """Creates the collection before the first of many documents, so that they can take the fast path."""
-        if find(core, core.catalog, self._name) is None:
-            core.run(lambda rows: table_in(core, rows, self._name) or create(core, rows, self._name, least=Role.WRITER))
+        if find(core, core.catalog, self.name) is None:
+            core.run(lambda rows: table_in(core, rows, self.name) or create(core, rows, self.name, least=Role.WRITER))
         with self.read():
             pass
 

@@ -108,7 +108,7 @@ def run(collection: Collection, statements: Sequence[tuple[str, dict[str, Any]]]
         except DocumentError as error:
             requests.operations.append(_Refused(error))
     try:
-        result = bulk.run(collection, requests.operations, is_ordered, None)
+        result = bulk.run(collection._runner, requests.operations, is_ordered, None)
     except BulkWriteError as error:
         return dict(error.details)
     errors = [_write_error(index, operation.error) for index, operation in enumerate(requests.operations)
