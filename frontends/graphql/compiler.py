@@ -35,15 +35,16 @@ from phantomdb.core.query import plan
 from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.planning.rewrite import renumbered
 from phantomdb.core.tables.fields import column_type
-from phantomdb.core.values import ANY, BYTES, Kind, array, row
+from phantomdb.core.values import ANY, BYTES, TIMESTAMPTZ, Kind, array, row
+from phantomdb.frontends.graphql.conditions import value_of
 from phantomdb.frontends.graphql.library import VariableValues, get_argument_values, get_directive_values
 from phantomdb.frontends.graphql.limits import Meter
 from phantomdb.frontends.graphql.model import DOCUMENT, Attribute, Entity, Relation
+from phantomdb.frontends.graphql.schema_base import SchemaBase
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
     from phantomdb.core.tables.rows import RowTransaction
-    from phantomdb.frontends.graphql.schema import Schema
 
 SCHEMA_FIELD = "phantomdb"               # in the extensions of each field of the schema
 WHOLE_ROW = -1                           # in place of the index of a column: the row itself
@@ -277,7 +278,7 @@ class Compiler:
     """Compiles one operation. `variables`: values as get_argument_values() takes them, or a Slot for each value that is
     a parameter of the plan."""
 
-    def __init__(self, schema: Schema, fragments: Mapping[str, FragmentDefinitionNode], variables: VariableValues,
+    def __init__(self, schema: SchemaBase, fragments: Mapping[str, FragmentDefinitionNode], variables: VariableValues,
                  meter: Meter, parameter_count: int = 0) -> None:
         self.schema, self.fragments, self.variables, self.meter = schema, fragments, variables, meter
         self.parameter_count = parameter_count               # Slots in use
@@ -328,7 +329,8 @@ class Compiler:
         """Compiles a root field into a CompiledField or an object with the same methods."""
         self.tables.clear()
         arguments = self.arguments(definition, nodes[0])
-        self.as_of = self.schema.moment(arguments.get("asOf"), self.builder)
+        moment = arguments.get("asOf")
+        self.as_of = None if moment is None else value_of(self.builder, moment, TIMESTAMPTZ)
         schema_field: SchemaField = definition.extensions[SCHEMA_FIELD]
         with self.meter.field(arguments):
             return schema_field.root(self, name, nodes, arguments)

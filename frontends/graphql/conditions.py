@@ -198,6 +198,17 @@ def condition(builder: Builder, value: Expression, attribute: Attribute, tests: 
                         *(_at_path(builder, value, item) for item in tests.get(AT) or ()))
 
 
+def combine_conditions(builder: Builder, name: str, operand: Any, test: Callable[[Any], Expression | None]
+                       ) -> Expression | None:
+    """The conditions of `and`, `or` or `not` as one; `test` compiles each."""
+    if name == "not":
+        return builder.negate(test(operand) or plan.TRUE)
+    if name == "and":
+        return builder.both(*map(test, operand))
+    terms = [test(item) or plan.TRUE for item in operand]
+    return plan.Call(BOOL, "or", tuple(terms)) if len(terms) > 1 else terms[0] if terms else plan.FALSE
+
+
 def at_path(builder: Builder, value: Expression, path: Any) -> Expression:
     """The value at a path in a JSON value."""
     if isinstance(path, Slot) or any(isinstance(step, Slot) for step in path):

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from graphql import (
     FieldNode, GraphQLArgument, GraphQLBoolean, GraphQLError, GraphQLField, GraphQLInt, GraphQLList, GraphQLNonNull,
@@ -36,10 +36,8 @@ from phantomdb.frontends.graphql.conditions import value_of
 from phantomdb.frontends.graphql.fields import order_of, where
 from phantomdb.frontends.graphql.library import scalar_type
 from phantomdb.frontends.graphql.model import Entity, Relation
+from phantomdb.frontends.graphql.schema_base import SchemaBase
 from phantomdb.frontends.graphql.slots import PackedValues, pack, unpack
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.graphql.schema import Schema
 
 DEFAULT_PAGE_ROWS = 100                  # without `first` and `last`
 PAGE_ARGUMENTS = ("first", "last")       # numbers on which a plan depends
@@ -61,19 +59,19 @@ PAGE_INFO = GraphQLObjectType("PageInfo", {
 class Connections:
     """Builds the types and fields of connections."""
 
-    def __init__(self, schema: Schema) -> None:
+    def __init__(self, schema: SchemaBase) -> None:
         self._schema = schema
         self._types: dict[int, GraphQLObjectType] = {}
 
     def field(self, entity: Entity, relation: Relation | None) -> GraphQLField:
-        schema = self._schema
+        inputs, type_ = self._schema.inputs, self._type(entity)
         arguments = {"first": GraphQLArgument(GraphQLInt), "after": GraphQLArgument(CURSOR),
                      "last": GraphQLArgument(GraphQLInt), "before": GraphQLArgument(CURSOR),
-                     **schema.where_argument(entity), **schema.order_argument(entity)}
-        return GraphQLField(GraphQLNonNull(self.type(entity)), arguments,
-                            extensions={SCHEMA_FIELD: ConnectionField(entity, relation)})
+                     **inputs.where_argument(entity), **inputs.order_argument(entity)}
+        return GraphQLField(GraphQLNonNull(type_), arguments,
+                            extensions={SCHEMA_FIELD: ConnectionField(entity, relation, type_)})
 
-    def type(self, entity: Entity) -> GraphQLObjectType:
+    def _type(self, entity: Entity) -> GraphQLObjectType:
         object_type = self._types.get(entity.relation.id)
         if object_type is None:
             node = self._schema.object_type(entity)
@@ -93,6 +91,7 @@ class ConnectionField(SchemaField):
 
     entity: Entity
     relation: Relation | None
+    type: GraphQLObjectType
 
     def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
                ) -> Member:
@@ -102,7 +101,7 @@ class ConnectionField(SchemaField):
         target = RowSource(compiler, self.entity)
         rows, before = Selection(target), Selection(target)
         order = order_of(before, arguments.get("orderBy") or ())
-        shapes = _Shapes(rows, order, nodes)
+        shapes = _Shapes(rows, order, self.type, nodes)
         shape = shapes.connection()
         link = None if self.relation is None else join_condition(source, target, self.relation)
         test = builder.both(link, where(target, arguments.get("where")))
@@ -156,7 +155,8 @@ def _page(index: int, total: int, size: int, is_backward: bool, has_cursor: bool
 class _Shapes:
     """The shapes that write the tuple of _page()."""
 
-    def __init__(self, rows: Selection, order: Sequence[plan.SortKey], nodes: Sequence[FieldNode]) -> None:
+    def __init__(self, rows: Selection, order: Sequence[plan.SortKey], type_: GraphQLObjectType,
+                 nodes: Sequence[FieldNode]) -> None:
         self._compiler, self._entity, self._nodes = rows.compiler, rows.source.entity, nodes
         self._rows = rows
         self.order_id = zlib.crc32(repr([
@@ -167,7 +167,7 @@ class _Shapes:
         def text(row: Any) -> str:
             return pack(self.order_id, [row[index] for index in indexes])
         self._cursor = ValueShape(json_writer.QUOTED, text)
-        self._type: Any = self._compiler.schema.connections.type(self._entity)
+        self._type: Any = type_
         self._fields = self._compiler.collect_subfields(self._type, nodes)
         self.has_total = any(fields[0].name.value == "totalCount" for fields in self._fields.values())
 

@@ -6,34 +6,33 @@ Each root field has one plan: the tree of the row executor's operators with thei
 """
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from graphql import DirectiveLocation, GraphQLDirective
 
+from phantomdb.core.query import plan
 from phantomdb.core.query.query_executor import Profile
 from phantomdb.core.query.rows.parts import NodeSummary
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
-    from phantomdb.frontends.graphql.operations import Request
 
 EXPLAIN = GraphQLDirective("explain", [DirectiveLocation.QUERY], description="Adds the query plans to the response.")
 
 
-def explain_request(session: Session, request: Request, profiles: Sequence[Profile]) -> dict[str, Any]:
-    """The extension. Queries that the vector executor has run are run again, to measure them."""
+def explain_queries(session: Session, queries: Mapping[str, plan.Query], parameters: list[Any],
+                    profiles: Sequence[Profile]) -> dict[str, Any]:
+    """The extension for the queries of root fields, by response key. Queries that the vector executor has run are run
+    again, to measure them."""
     plans: dict[str, Any] = {}
-    for field in request.compiled.fields:
-        query = field.query
-        if query is None:
-            continue
+    for name, query in queries.items():
         profile = next((profile for profile in profiles if profile.query is query), None)
         if profile is None:
             session.run(lambda rows, query=query: session.executor.profiled(  # type: ignore[misc]
-                query, rows, request.parameters), writes=False)
+                query, rows, parameters), writes=False)
             profile = (session.executor.profiles or [])[-1]
-        plans[field.name] = _of_duckdb(profile.vector) if profile.summary is None else _of_rows(profile.summary)
+        plans[name] = _of_duckdb(profile.vector) if profile.summary is None else _of_rows(profile.summary)
     return {"explain": plans}
 
 

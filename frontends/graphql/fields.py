@@ -4,6 +4,11 @@
     airline { ... }              RowField            LEFT JOIN
     booking(where: ...) { ... }  RowsField           a subquery whose rows are one value; as a root field, the query
     flightById(id: 1) { ... }    KeyField            the query with a condition on a key
+
+Aggregates over a relation can filter and order rows:
+
+    flight(where: {bookingAggregate: {count: {gt: 5}, where: {paid: {eq: true}}}})         EXISTS, over an aggregate
+    flight(orderBy: [{bookingAggregate: {sum: {price: DESC}}}])                            a join of the groups
 """
 from __future__ import annotations
 
@@ -21,7 +26,8 @@ from phantomdb.core.values import BOOL, INT, Kind
 from phantomdb.frontends.graphql.compiler import (
     WHOLE_ROW, Arguments, CompiledField, Compiler, Member, RowSource, SchemaField, Selection, join_condition,
 )
-from phantomdb.frontends.graphql.conditions import AT, Slot, at_path, condition, value_of
+from phantomdb.frontends.graphql.conditions import AT, Slot, at_path, combine_conditions, condition, value_of
+from phantomdb.frontends.graphql.groups import GroupedSource, Groups
 from phantomdb.frontends.graphql.model import AGGREGATE, CONNECTIVES, Attribute, Entity, Key, Relation
 from phantomdb.frontends.graphql.scalars import identity_shape_of, loose_shape_of, scalar_of, shape_of
 
@@ -161,7 +167,7 @@ def where(source: RowSource, conditions: Mapping[str, Any] | None) -> plan.Expre
             terms.append(_exists(source, relation, tests))
         else:
             relation = source.entity.relations[name.removesuffix(AGGREGATE)]
-            terms.append(source.compiler.schema.aggregates.test(source, relation, tests))
+            terms.append(_aggregate_test(source, relation, tests))
     return builder.both(*terms)
 
 
@@ -173,23 +179,24 @@ def _attribute_condition(source: RowSource, attribute: Attribute, tests: Mapping
                                  for member in attribute.members))
 
 
-def combine_conditions(builder: Builder, name: str, operand: Any, test: Callable[[Any], plan.Expression | None]
-              ) -> plan.Expression | None:
-    """The conditions of `and`, `or` or `not` as one; `test` compiles each."""
-    if name == "not":
-        return builder.negate(test(operand) or plan.TRUE)
-    if name == "and":
-        return builder.both(*map(test, operand))
-    terms = [test(item) or plan.TRUE for item in operand]
-    return plan.Call(BOOL, "or", tuple(terms)) if len(terms) > 1 else terms[0] if terms else plan.FALSE
-
-
 def _exists(source: RowSource, relation: Relation, tests: Mapping[str, Any]) -> plan.Expression:
     """Whether a row of the relation passes."""
     target = RowSource(source.compiler, source.compiler.schema.entities[relation.target])
     test = source.builder.both(join_condition(source, target, relation), where(target, tests))
     assert test is not None
     return plan.Subquery(BOOL, plan.SubqueryKind.EXISTS, plan.Filter(target.node(), test), ())
+
+
+def _aggregate_test(source: RowSource, relation: Relation, conditions: Mapping[str, Any]) -> plan.Expression:
+    """Whether the rows of a relation, taken together, pass the conditions."""
+    target = RowSource(source.compiler, source.compiler.schema.entities[relation.target])
+    groups = Groups(target)
+    having = groups.having({name: tests for name, tests in conditions.items() if name != "where"})
+    rows = source.builder.both(join_condition(source, target, relation), where(target, conditions.get("where")))
+    assert rows is not None
+    node: plan.Node = plan.Aggregate(plan.Filter(target.node(), rows), (), tuple(groups.aggregates.values()))
+    node = node if having is None else plan.Filter(node, having)
+    return plan.Subquery(BOOL, plan.SubqueryKind.EXISTS, node, ())
 
 
 def require_conditions(entity: Entity, conditions: Mapping[str, Any], entities: Mapping[int, Entity]) -> None:
@@ -255,7 +262,7 @@ def order_of(rows: Selection, order: Sequence[Mapping[str, Any]]) -> list[plan.S
             attribute = next(item for item in attribute.members if item.name == name)
         if attribute is None:
             relation = source.entity.relations[name.removesuffix(AGGREGATE)]
-            expression, value = source.compiler.schema.aggregates.key(rows, source, relation, value)
+            expression, value = _aggregate_key(rows, source, relation, value)
         else:
             expression = source.value(attribute)
         keys.setdefault(expression, plan.SortKey(expression, *value))
@@ -263,3 +270,13 @@ def order_of(rows: Selection, order: Sequence[Mapping[str, Any]]) -> list[plan.S
     for expression in rows.source.row_key():
         keys.setdefault(expression, plan.SortKey(expression, is_descending, is_descending))
     return list(keys.values())
+
+
+def _aggregate_key(rows: Selection, source: RowSource, relation: Relation, order: Mapping[str, Any]
+                   ) -> tuple[plan.Expression, Any]:
+    """(expression, order) for rows that are ordered by an aggregate over a relation."""
+    [(function, value)] = order.items()
+    name = ""
+    if isinstance(value, dict):
+        [(name, value)] = value.items()
+    return rows.join_as(GroupedSource, source, relation).aggregate(function, name), value

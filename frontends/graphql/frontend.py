@@ -21,16 +21,16 @@ from phantomdb.core._ext.wire.json_writer import ObjectShape, ValueShape
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.query.live import BoundQuery, LiveQuery
 from phantomdb.core.query.session import StalePlan
+from phantomdb.core.tables.subscription import Subscription
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
 from phantomdb.frontends.graphql.compiler import Run
 from phantomdb.frontends.graphql.errors import MUTATION_REFUSED, NOT_SUBSCRIBED, RequestError, field_error, formatted
-from phantomdb.frontends.graphql.explain import explain_request
+from phantomdb.frontends.graphql.explain import explain_queries
 from phantomdb.frontends.graphql.lifting import with_locations
 from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.operations import CompiledOperation, Operation, Request, select_operation
 from phantomdb.frontends.graphql.resolvers import CompiledResolver, resolver
 from phantomdb.frontends.graphql.schema import Schema
-from phantomdb.frontends.graphql.subscriptions import GraphqlSubscription
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
@@ -54,6 +54,30 @@ class GraphqlResult(msgspec.Struct, eq=False):
         if self._data is msgspec.UNSET:
             self._data = msgspec.json.decode(self.json).get("data")
         return self._data
+
+
+class GraphqlSubscription(Subscription[GraphqlResult]):
+    """The results of a subscription, each a whole response. If an error ends it, that is the last result. `write`:
+    turns results of `source` into responses; None: they are responses."""
+
+    def __init__(self, source: Subscription[Any], write: Callable[[Any], GraphqlResult] | None,
+                 refuse: Callable[[PhantomError], GraphqlResult]) -> None:
+        super().__init__(source._settle)
+        self._source, self._write, self._refuse = source, write, refuse
+        source._on_ready = self._wake
+
+    def _take(self) -> GraphqlResult | None:
+        try:
+            result = self._source._take()
+        except PhantomError as error:
+            self.close()
+            return self._refuse(error)
+        return result if result is None or self._write is None else self._write(result)
+
+    def close(self) -> None:
+        if not self.is_closed:
+            super().close()
+            self._source.close()
 
 
 class GraphqlFrontend:
@@ -189,7 +213,8 @@ class GraphqlSession:
         executor.profiles = []
         try:
             values = self._values(cached, operation, request, _unchanged)
-            return values, explain_request(self.session, request, executor.profiles)
+            queries = {field.name: field.query for field in request.compiled.fields if field.query is not None}
+            return values, explain_queries(self.session, queries, request.parameters, executor.profiles)
         finally:
             executor.profiles = None
 

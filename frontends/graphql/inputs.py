@@ -1,4 +1,4 @@
-"""Input types of an entity: for where, orderBy and the rows of a mutation.
+"""Input types of an entity: for where, orderBy, having and the rows of a mutation.
 
     input FlightWhere  { miles: IntWhere  airline: AirlineWhere  and: [FlightWhere!]  or: [FlightWhere!]  not: ...
                          bookingAggregate: BookingAggregateWhere }
@@ -13,20 +13,18 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from graphql import (
-    GraphQLBoolean, GraphQLEnumType, GraphQLEnumValue, GraphQLInputField, GraphQLInputObjectType, GraphQLList,
-    GraphQLNamedType, GraphQLNonNull, GraphQLString,
+    GraphQLArgument, GraphQLBoolean, GraphQLEnumType, GraphQLEnumValue, GraphQLInputField, GraphQLInputObjectType,
+    GraphQLInt, GraphQLList, GraphQLNamedType, GraphQLNonNull, GraphQLString,
 )
 
-from phantomdb.core.values import Kind, Type
+from phantomdb.core.values import INT, Kind, Type
+from phantomdb.frontends.graphql.aggregate_functions import FUNCTIONS, result_types, type_kind
 from phantomdb.frontends.graphql.conditions import AT, PATH_OPERATORS, Operator, operators_of
-from phantomdb.frontends.graphql.model import AGGREGATE, Attribute, Entity, Relation
+from phantomdb.frontends.graphql.model import AGGREGATE, Attribute, Entity, Key, Relation
 from phantomdb.frontends.graphql.scalars import ALL_SCALARS, JSON_SCALAR, output_type, scalar_of
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.graphql.schema import Schema
 
 # (is it descending, do NULLs come first)
 SORT_ORDER = GraphQLEnumType("SortOrder", {
@@ -40,9 +38,11 @@ SORT_ORDER = GraphQLEnumType("SortOrder", {
 class Inputs:
     """The input types of all entities, each built when first used."""
 
-    def __init__(self, schema: Schema) -> None:
-        self._schema, self._entities = schema, schema.entities
+    def __init__(self, entities: Mapping[int, Entity]) -> None:
+        self._entities = entities
         self._types_by_name: dict[str, GraphQLInputObjectType] = {}
+        self._group_orders: dict[int, GraphQLInputObjectType] = {}           # by id of the table
+        self._conditions: dict[int, dict[str, GraphQLInputField]] = {}       # on aggregates, by id of the table
 
     def _once(self, kind: str, entity: Entity, fields: Any, path: tuple[str, ...] = (), **more: Any
               ) -> GraphQLInputObjectType:
@@ -50,6 +50,18 @@ class Inputs:
         if name not in self._types_by_name:
             self._types_by_name[name] = GraphQLInputObjectType(name, fields, **more)
         return self._types_by_name[name]
+
+    # ---------------------------------------------------------------- filters and orders of rows
+
+    def where_argument(self, entity: Entity) -> dict[str, GraphQLArgument]:
+        return {"where": GraphQLArgument(self.where(entity))}
+
+    def order_argument(self, entity: Entity) -> dict[str, GraphQLArgument]:
+        return {"orderBy": GraphQLArgument(GraphQLList(GraphQLNonNull(self.order(entity))))}
+
+    def list_arguments(self, entity: Entity) -> dict[str, GraphQLArgument]:
+        return {**self.where_argument(entity), **self.order_argument(entity), "limit": GraphQLArgument(GraphQLInt),
+                "offset": GraphQLArgument(GraphQLInt)}
 
     def where(self, entity: Entity) -> GraphQLInputObjectType:
         def fields() -> dict[str, GraphQLInputField]:
@@ -60,8 +72,7 @@ class Inputs:
                        for name, item in entity.attributes.items()},
                     **{name: GraphQLInputField(self.where(self._entities[relation.target]))
                        for name, relation in entity.relations.items()},
-                    **{name + AGGREGATE: GraphQLInputField(
-                        self._schema.aggregates.where(self._entities[relation.target]))
+                    **{name + AGGREGATE: GraphQLInputField(self._aggregate_where(self._entities[relation.target]))
                        for name, relation in entity.relations.items() if relation.is_list}}
         return self._once("Where", entity, fields)
 
@@ -71,8 +82,7 @@ class Inputs:
                        for name, item in entity.attributes.items()},
                     **{name: GraphQLInputField(self.order(self._entities[relation.target]))
                        for name, relation in entity.relations.items() if not relation.is_list},
-                    **{name + AGGREGATE: GraphQLInputField(
-                        self._schema.aggregates.order(self._entities[relation.target]))
+                    **{name + AGGREGATE: GraphQLInputField(self._aggregate_order(self._entities[relation.target]))
                        for name, relation in entity.relations.items() if relation.is_list}}
         return self._once("Order", entity, fields, is_one_of=True)
 
@@ -87,6 +97,54 @@ class Inputs:
             "Order", entity,
             lambda: {inner.name: GraphQLInputField(self._attribute_order(entity, inner)) for inner in item.members},
             item.path, is_one_of=True)
+
+    # ---------------------------------------------------------------- filters and orders by aggregates
+
+    def group_where(self, entity: Entity) -> GraphQLInputObjectType:
+        def fields() -> dict[str, GraphQLInputField]:
+            own = self.group_where(entity)
+            several = GraphQLList(GraphQLNonNull(own))
+            return {"and": GraphQLInputField(several), "or": GraphQLInputField(several), "not": GraphQLInputField(own),
+                    **self._aggregate_conditions(entity)}
+        return self._once("GroupWhere", entity, fields, description="Conditions on groups, as in SQL's HAVING.")
+
+    def group_order(self, entity: Entity) -> GraphQLInputObjectType:
+        types: dict[tuple[str, ...], GraphQLInputObjectType] = {}
+
+        def attributes(function: str, names: tuple[str, ...]) -> GraphQLInputField:
+            if names not in types:                           # most functions take the same attributes
+                types[names] = self._once(f"Group{function[0].upper()}{function[1:]}Order", entity,
+                                          {name: GraphQLInputField(SORT_ORDER) for name in names}, is_one_of=True)
+            return GraphQLInputField(types[names])
+
+        if entity.relation.id not in self._group_orders:
+            self._group_orders[entity.relation.id] = self._once("GroupOrder", entity, {
+                "key": attributes("key", tuple(entity.attributes)), "count": GraphQLInputField(SORT_ORDER),
+                **{function: attributes(function, tuple(results)) for function in FUNCTIONS
+                   if (results := result_types(function, entity))}}, is_one_of=True)
+        return self._group_orders[entity.relation.id]
+
+    def _aggregate_where(self, entity: Entity) -> GraphQLInputObjectType:
+        return self._once("AggregateWhere", entity, lambda: {
+            "where": GraphQLInputField(self.where(entity)), **self._aggregate_conditions(entity)},
+            description="Conditions on the rows of a relation taken together; `where` chooses the rows.")
+
+    def _aggregate_order(self, entity: Entity) -> GraphQLInputObjectType:
+        return self._once("AggregateOrder", entity, lambda: {
+            name: item for name, item in self.group_order(entity).fields.items() if name != "key"}, is_one_of=True)
+
+    def _aggregate_conditions(self, entity: Entity) -> dict[str, GraphQLInputField]:
+        """Conditions on the count, and on each function's result for each attribute that it takes."""
+        if entity.relation.id not in self._conditions:
+            fields = {"count": GraphQLInputField(value_where(INT))}
+            for function in FUNCTIONS:
+                if results := result_types(function, entity):
+                    fields[function] = GraphQLInputField(self._once(f"Group{type_kind(function)}Where", entity, {
+                        name: GraphQLInputField(value_where(type_)) for name, type_ in results.items()}))
+            self._conditions[entity.relation.id] = fields
+        return self._conditions[entity.relation.id]
+
+    # ---------------------------------------------------------------- rows of mutations
 
     def insert(self, entity: Entity) -> GraphQLInputObjectType:
         """A new row, with new rows of its relations."""
@@ -136,6 +194,10 @@ class Inputs:
             "connect": GraphQLInputField(several(self.where(entity)), description="Each: the one row that passes."),
             "update": GraphQLInputField(several(some), description="Those of its rows that pass."),
             "delete": GraphQLInputField(self.where(entity), description="Those of its rows that pass; {}: all.")})
+
+
+def key_arguments(key: Key) -> dict[str, GraphQLArgument]:
+    return {item.name: GraphQLArgument(GraphQLNonNull(output_type(item.type))) for item in key.attributes}
 
 
 def writable(entity: Entity) -> list[Attribute]:

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from graphql import (
     FieldNode, GraphQLArgument, GraphQLEnumType, GraphQLError, GraphQLField,
@@ -28,18 +28,17 @@ from phantomdb.frontends.graphql.compiler import (
     SCHEMA_FIELD, Arguments, Compiler, RowSource, Run, SchemaField, Selection,
 )
 from phantomdb.frontends.graphql.fields import key_test, require_conditions, where
+from phantomdb.frontends.graphql.inputs import key_arguments
 from phantomdb.frontends.graphql.library import VariableValues, argument, get_argument_values
 from phantomdb.frontends.graphql.model import Entity, Key
 from phantomdb.frontends.graphql.names import Names
+from phantomdb.frontends.graphql.schema_base import SchemaBase
 from phantomdb.frontends.graphql.writing import MutationWriter
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.graphql.schema import Schema
 
 WRITTEN_ARGUMENTS = ("rows", "set")      # read when a mutation runs: no plan depends on them
 
 
-def mutations(schema: Schema, entity: Entity) -> list[tuple[int, str, GraphQLField]]:
+def mutations(schema: SchemaBase, entity: Entity) -> list[tuple[int, str, GraphQLField]]:
     """(id of the table or key, name, field) of each field of Mutation for an entity."""
     if not entity.row_key:
         return []
@@ -69,8 +68,8 @@ def mutations(schema: Schema, entity: Entity) -> list[tuple[int, str, GraphQLFie
         add("upsert", {"rows": several(inputs.set(entity)), "by": argument(
             GraphQLNonNull(by), next(iter(names)), "The key that tells whether the row exists.")})
     for key in entity.keys:
-        add("update", {**schema.key_arguments(key), "set": values}, key)
-        add("delete", schema.key_arguments(key), key)
+        add("update", {**key_arguments(key), "set": values}, key)
+        add("delete", key_arguments(key), key)
     return fields
 
 
@@ -117,7 +116,7 @@ class CompiledMutation:
     shape: JsonShape
     is_nullable: bool
     schema_field: MutationField
-    schema: Schema
+    schema: SchemaBase
     target: plan.Query | None
     returned: plan.Query | None
 

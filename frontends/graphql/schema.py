@@ -19,42 +19,35 @@ compiles it (compiler.py). graphql-core uses the same schema to parse, validate 
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from graphql import (
-    GraphQLArgument, GraphQLBoolean, GraphQLField, GraphQLInt, GraphQLList, GraphQLNonNull, GraphQLObjectType,
-    GraphQLString, specified_directives,
+    GraphQLArgument, GraphQLBoolean, GraphQLField, GraphQLList, GraphQLNonNull, GraphQLObjectType, GraphQLString,
+    specified_directives,
 )
 
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
 from phantomdb.core.tables.fields import KnownFields
 from phantomdb.core.values import TIMESTAMPTZ
 from phantomdb.frontends.graphql.aggregates import Aggregates
 from phantomdb.frontends.graphql.compiler import SCHEMA_FIELD
-from phantomdb.frontends.graphql.conditions import value_of
 from phantomdb.frontends.graphql.connections import Connections
 from phantomdb.frontends.graphql.explain import EXPLAIN
 from phantomdb.frontends.graphql.fields import AttributeField, KeyField, RowField, RowsField
-from phantomdb.frontends.graphql.inputs import Inputs, common_types
+from phantomdb.frontends.graphql.inputs import common_types, key_arguments
 from phantomdb.frontends.graphql.lazy import LazySchema
 from phantomdb.frontends.graphql.limits import Limits
-from phantomdb.frontends.graphql.model import (
-    DELTAS, NODE_ID, ROWS_FIELDS, Entity, Key, Relation, entities, renewed_entities,
-)
+from phantomdb.frontends.graphql.model import DELTAS, NODE_ID, ROWS_FIELDS, Entity, Relation, entities, renewed_entities
 from phantomdb.frontends.graphql.mutations import mutation_names, mutations
 from phantomdb.frontends.graphql.names import Names
 from phantomdb.frontends.graphql.nodes import NODE, id_field, node_field
 from phantomdb.frontends.graphql.objects import object_field
 from phantomdb.frontends.graphql.resolvers import Resolver, ResolverField, computed_field
 from phantomdb.frontends.graphql.scalars import JSON_SCALAR, output_type, scalar_of
+from phantomdb.frontends.graphql.schema_base import SchemaBase
 from phantomdb.frontends.graphql.subscriptions import LiveField, changes_field, steps_field
 
-CACHED_SEARCHES = 100                    # queries that mutations use to look up rows
 _MOMENT = scalar_of(TIMESTAMPTZ).graphql
 _AS_OF = GraphQLArgument(_MOMENT, description="Rows as they were at this moment.")
 _NOBODY = 0                              # the owner of fields that belong to no table
@@ -83,13 +76,13 @@ class _RootNames:
             self.mutations_of[number].append(name)
 
 
-class Schema:
-    """The schema of one catalog. `graphql`: graphql-core's schema; `entities`: by id of the table."""
+class Schema(SchemaBase):
+    """The schema of one catalog."""
 
     def __init__(self, catalog: Catalog, database: str, known: Callable[[Table], KnownFields], limits: Limits,
                  resolvers: Sequence[Resolver] = (), previous: Schema | None = None) -> None:
         """`previous`: a schema of the same catalog and resolvers, whose unchanged parts are reused."""
-        self.catalog, self.limits, self._resolvers = catalog, limits, resolvers
+        self._resolvers = resolvers
         self._known: dict[int, KnownFields] = {}             # of collections
 
         def remembered(table: Table) -> KnownFields:
@@ -101,15 +94,12 @@ class Schema:
             self._names = _RootNames(by_id, self._resolver_fields("Mutation"))
         else:
             self._names = previous._names
-        self.entities: dict[int, Entity] = by_id
+        super().__init__(catalog, limits, by_id,
+                         LazySchema([*specified_directives, EXPLAIN], self._owner_of, common_types))
         # their known fields may change without a change of the catalog
         self.has_collections = any(entity.is_collection for entity in by_id.values())
-        self.inputs = Inputs(self)
-        self.searches: Bounded[Hashable, plan.Query] = Bounded(CACHED_SEARCHES)
-        self.untyped: set[tuple[str, ...]] = set()           # fields that have another type in some document
         self._objects: dict[int, GraphQLObjectType] = {}
-        self.connections, self.aggregates = Connections(self), Aggregates(self)
-        self.graphql = LazySchema([*specified_directives, EXPLAIN], self._owner_of, common_types)
+        self._connections, self._aggregates = Connections(self), Aggregates(self.inputs)
         functions = {owner: dict.fromkeys(self._resolver_fields(owner), _NOBODY) for owner in ("Query", "Mutation")}
         names = dict(self._names.rows)
         if any(entity.primary_key for entity in self.entities.values()):
@@ -129,10 +119,6 @@ class Schema:
         cached = self._objects.get(entity.relation.id)
         return self._objects.setdefault(entity.relation.id, self._object(entity)) if cached is None else cached
 
-    def moment(self, argument: Any, builder: Builder) -> plan.Expression | None:
-        """The value of the argument asOf."""
-        return None if argument is None else value_of(builder, argument, TIMESTAMPTZ)
-
     # ---------------------------------------------------------------- root fields
 
     def _rows(self, owner: int) -> dict[str, GraphQLField]:
@@ -143,7 +129,7 @@ class Schema:
         fields = self._members(entity, None)
         for key in entity.keys:
             fields[entity.fields[key.index]] = GraphQLField(
-                self.object_type(entity), self.key_arguments(key), extensions={SCHEMA_FIELD: KeyField(entity, key)})
+                self.object_type(entity), key_arguments(key), extensions={SCHEMA_FIELD: KeyField(entity, key)})
         return fields
 
     def _subscription(self, owner: int) -> dict[str, GraphQLField]:
@@ -175,9 +161,6 @@ class Schema:
         return {resolver.name: resolver.field(ResolverField(resolver))
                 for resolver in self._resolvers if resolver.owner == owner}
 
-    def key_arguments(self, key: Key) -> dict[str, GraphQLArgument]:
-        return {item.name: GraphQLArgument(GraphQLNonNull(output_type(item.type))) for item in key.attributes}
-
     def _members(self, entity: Entity, relation: Relation | None) -> dict[str, GraphQLField]:
         """The fields with an entity's rows: all rows, or those of a relation."""
         name, connection, aggregate, groups = (
@@ -186,26 +169,13 @@ class Schema:
         if not comment and entity.name != entity.base_name:
             comment = f'Rows of "{entity.relation.name}".'
         fields = {name: GraphQLField(
-            self.rows_type(entity), self.list_arguments(entity), description=comment or None,
+            self.rows_type(entity), self.inputs.list_arguments(entity), description=comment or None,
             extensions={SCHEMA_FIELD: RowsField(entity, relation)})}
         if entity.row_key:
-            fields[connection] = self.connections.field(entity, relation)
-        fields[aggregate] = self.aggregates.field(entity, relation)
-        fields[groups] = self.aggregates.groups_field(entity, relation)
+            fields[connection] = self._connections.field(entity, relation)
+        fields[aggregate] = self._aggregates.field(entity, relation)
+        fields[groups] = self._aggregates.groups_field(entity, relation)
         return fields
-
-    def rows_type(self, entity: Entity) -> Any:
-        return GraphQLNonNull(GraphQLList(GraphQLNonNull(self.object_type(entity))))
-
-    def where_argument(self, entity: Entity) -> dict[str, GraphQLArgument]:
-        return {"where": GraphQLArgument(self.inputs.where(entity))}
-
-    def order_argument(self, entity: Entity) -> dict[str, GraphQLArgument]:
-        return {"orderBy": GraphQLArgument(GraphQLList(GraphQLNonNull(self.inputs.order(entity))))}
-
-    def list_arguments(self, entity: Entity) -> dict[str, GraphQLArgument]:
-        return {**self.where_argument(entity), **self.order_argument(entity), "limit": GraphQLArgument(GraphQLInt),
-                "offset": GraphQLArgument(GraphQLInt)}
 
     # ---------------------------------------------------------------- the type of an entity
 

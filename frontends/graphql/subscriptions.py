@@ -27,11 +27,9 @@ from phantomdb.core._ext.wire.json_writer import (
     ConstantShape, ConvertedShape, ListShape, ObjectShape, JsonShape, ValueShape,
 )
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.errors import PhantomError
 from phantomdb.core.query import plan
 from phantomdb.core.query.live import LiveUpdate
 from phantomdb.core.tables.live import ChangeHub, ChangeStream
-from phantomdb.core.tables.subscription import Subscription
 from phantomdb.core.values import BIGINT, JSON
 from phantomdb.frontends.graphql.compiler import (
     SCHEMA_FIELD, WHOLE_ROW, Arguments, CompiledField, Compiler, RowSource, SchemaField, Selection,
@@ -41,11 +39,10 @@ from phantomdb.frontends.graphql.fields import select_rows
 from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS
 from phantomdb.frontends.graphql.model import Entity, column_names
 from phantomdb.frontends.graphql.scalars import scalar_of, shape_of
+from phantomdb.frontends.graphql.schema_base import SchemaBase
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.frontends.graphql.frontend import GraphqlResult
-    from phantomdb.frontends.graphql.schema import Schema
 
 _TOKEN, _JSON = scalar_of(BIGINT), scalar_of(JSON)
 _NUMBER, _TEXT = ValueShape(json_writer.INTEGER), ValueShape(json_writer.TEXT)
@@ -95,7 +92,7 @@ class _LiveValue(SubscribedField):
 
 # -------------------------------------------------------------------- steps of a list
 
-def steps_field(schema: Schema, entity: Entity) -> GraphQLField:
+def steps_field(schema: SchemaBase, entity: Entity) -> GraphQLField:
     step = GraphQLObjectType(entity.types.of(entity, "Delta"), {
         "kind": GraphQLField(GraphQLNonNull(STEP_KIND)),
         "place": GraphQLField(GraphQLNonNull(GraphQLInt), description="The row's position after this step, from 0."),
@@ -106,7 +103,7 @@ def steps_field(schema: Schema, entity: Entity) -> GraphQLField:
         "isFirst": GraphQLField(GraphQLNonNull(GraphQLBoolean), description="Begin with an empty list."),
         "steps": GraphQLField(GraphQLNonNull(GraphQLList(GraphQLNonNull(step))))},
         description="The changes to apply to the list, in order.")
-    return GraphQLField(GraphQLNonNull(steps), schema.list_arguments(entity),
+    return GraphQLField(GraphQLNonNull(steps), schema.inputs.list_arguments(entity),
                         extensions={SCHEMA_FIELD: StepsField(entity, steps, step)})
 
 
@@ -260,27 +257,3 @@ def _object(compiler: Compiler, type_: GraphQLObjectType, nodes: Sequence[FieldN
         is_nullable = not isinstance(type_.fields[field].type, GraphQLNonNull)
         members.append((name, index, WHOLE_ROW, shape if isinstance(shape, JsonShape) else shape(fields), is_nullable))
     return ObjectShape(members)
-
-
-class GraphqlSubscription(Subscription["GraphqlResult"]):
-    """The results of a subscription, each a whole response. If an error ends it, that is the last result. `write`:
-    turns results of `source` into responses; None: they are responses."""
-
-    def __init__(self, source: Subscription[Any], write: Callable[[Any], GraphqlResult] | None,
-                 refuse: Callable[[PhantomError], GraphqlResult]) -> None:
-        super().__init__(source._settle)
-        self._source, self._write, self._refuse = source, write, refuse
-        source._on_ready = self._wake
-
-    def _take(self) -> GraphqlResult | None:
-        try:
-            result = self._source._take()
-        except PhantomError as error:
-            self.close()
-            return self._refuse(error)
-        return result if result is None or self._write is None else self._write(result)
-
-    def close(self) -> None:
-        if not self.is_closed:
-            super().close()
-            self._source.close()

@@ -12,7 +12,7 @@ is deleted. """
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from graphql import GraphQLError
 
@@ -32,10 +32,8 @@ from phantomdb.frontends.graphql.library import VariableValues
 from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS, Meter
 from phantomdb.frontends.graphql.model import Attribute, Entity, Relation
 from phantomdb.frontends.graphql.scalars import scalar_of
+from phantomdb.frontends.graphql.schema_base import SchemaBase
 from phantomdb.frontends.graphql.slots import type_of, with_slots
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.graphql.schema import Schema
 
 Row = tuple[Any, ...]
 Written = list[tuple[bytes, Row]]        # (row key, row)
@@ -45,7 +43,7 @@ Values = dict[tuple[int, tuple[str, ...]], Any]              # by column and pat
 class MutationWriter:
     """Runs the statements of one field."""
 
-    def __init__(self, run: Run, schema: Schema) -> None:
+    def __init__(self, run: Run, schema: SchemaBase) -> None:
         self._run, self._schema = run, schema
         self._statement = RowStatement(run.rows)
         self._counts: dict[int, int] = {}

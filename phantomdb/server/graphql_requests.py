@@ -24,9 +24,8 @@ from phantomdb.server.failures import RequestError, code_of, encodable
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
-    from phantomdb.frontends.graphql.frontend import GraphqlResult
+    from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSubscription
     from phantomdb.frontends.graphql.limits import Limits
-    from phantomdb.frontends.graphql.subscriptions import GraphqlSubscription
     from phantomdb.server.callers import Caller, Callers
     from phantomdb.server.options import ServerOptions
 
