@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from string import digits
 from typing import Any
 
 from graphql import (
@@ -98,9 +99,9 @@ def _require_variables(node: ValueNode, type_: Any, variables: VariableValues) -
         for item in node.values:
             _require_variables(item, type_, variables)
     elif isinstance(node, ObjectValueNode) and isinstance(type_, GraphQLInputObjectType):
+        is_where = type_.name.rstrip(digits).endswith("Where")           # a name that was taken ends with a number
         for field in node.fields:
-            if type_.name.endswith("Where") and isinstance(field.value, VariableNode) and (
-                    field.value.name.value not in variables.coerced):
+            if is_where and isinstance(field.value, VariableNode) and field.value.name.value not in variables.coerced:
                 raise GraphQLError(f"where: ${field.value.name.value} was not given, so more rows would be changed",
                                    field.value)
             _require_variables(field.value, type_.fields[field.name.value].type, variables)

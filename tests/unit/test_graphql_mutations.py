@@ -269,3 +269,18 @@ def test_what_is_left_out_on_purpose(db: phantomdb.Database) -> None:
             "updateFlight": [{"id": 1, "miles": 2475}], "all": [{"id": n} for n in (1, 2, 3, 4)],
             "booked": [{"id": 1}, {"id": 3}], "nobody": []}
         txn.rollback()
+
+
+@pytest.mark.parametrize("field", [
+    "deleteMemberGroup(where: {id: $test})", "deleteMemberGroup(where: {not: {not: {id: $test}}})",
+    "updateMemberGroup(where: {id: $test}, set: {rank: 2})", "deleteMember(where: {memberGroup: {id: $test}})"])
+def test_missing_variable_in_a_where_type_with_a_number(field: str) -> None:
+    """MemberGroupWhere is the `having` of member, so the `where` of member_group is MemberGroupWhere2."""
+    with phantomdb.open(":memory:") as database:
+        database.sql("""
+            CREATE TABLE member (id integer PRIMARY KEY);
+            CREATE TABLE member_group (id integer PRIMARY KEY REFERENCES member ON DELETE CASCADE, rank integer);
+            INSERT INTO member VALUES (1); INSERT INTO member_group VALUES (1, 1)""")
+        result = database.graphql(f"mutation ($test: IntWhere) {{ {field} {{ id }} }}")
+        assert "$test was not given" in str(result.errors)
+        assert database.sql("SELECT * FROM member_group").fetchall() == [(1, 1)]
