@@ -2,16 +2,13 @@
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING
 
 from phantomdb.cluster.log import LogFull, Section
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import Append, Behind, Heartbeat, ReadReply, Refusal, TakeOver
 from phantomdb.cluster.peers import Peer
+from phantomdb.cluster.raft_state import RaftState
 from phantomdb.cluster.rounds import LEASE_SHARE, Rounds
-
-if TYPE_CHECKING:
-    from phantomdb.cluster.raft import Raft
 
 ENTRY_OVERHEAD_BYTES = 64            # what a message counts in the window besides its data
 
@@ -23,7 +20,7 @@ class ChangeRefused(Exception):
 class Leader:
     """Raises LogFull when there is no room for its first entry: a replica with a full disk cannot lead."""
 
-    def __init__(self, raft: Raft, now: float) -> None:
+    def __init__(self, raft: RaftState, now: float) -> None:
         self.raft = raft
         self.log = raft.log
         self.trail = raft.trail

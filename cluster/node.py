@@ -27,7 +27,8 @@ from phantomdb.cluster.commit_times import CommitTimes
 from phantomdb.cluster.copying import Copying
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.members import Members
-from phantomdb.cluster.raft import Raft, Settings, Turn
+from phantomdb.cluster.raft import Raft, Turn
+from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint, OutgoingCheckpoints
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.transport import Transport

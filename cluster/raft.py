@@ -22,15 +22,11 @@ A replica follows, asks for votes, or leads; leader.py has what only a leader do
 """
 from __future__ import annotations
 
-from collections import deque
 from typing import NamedTuple
 from zlib import crc32
 
-from msgspec import Struct
-
 from phantomdb.cluster.leader import ChangeRefused, Leader
 from phantomdb.cluster.log import Log, LogFull, Section, State
-from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import (
     TERMS_MAX,
     AnyMessage,
@@ -47,32 +43,10 @@ from phantomdb.cluster.messages import (
     VoteReply,
     VoteRequest,
 )
+from phantomdb.cluster.raft_state import Impossible, RaftState, Settings
 from phantomdb.cluster.trail import Trail
 
-
 LAST_RESORT = 10                     # election timeouts without a leader, after which a learner campaigns
-
-
-class Impossible(Exception):
-    """Something that Raft rules out has happened: storage is damaged, a replica's number was used twice, or this code
-    has a bug. The replica must stop, and its files should be examined."""
-
-
-class Settings(Struct, frozen=True):
-    heartbeat_s: float = 0.1
-    election_min_s: float = 0.6      # also how long followers are loyal
-    election_max_s: float = 1.2      # also how long a leader goes on without a majority or its disk
-    retry_s: float = 0.3             # an unanswered probe is repeated after this
-    append_bytes: int = 1 << 20      # of entries in a message, unless one entry is larger
-    window_messages: int = 64        # in flight to a follower
-    window_bytes: int = 8 << 20
-    uncommitted_bytes: int = 64 << 20        # beyond it a leader takes no further commits
-    lease_reads: bool = True         # else every read waits for a round of heartbeats
-    held_up_s: float = 0.0           # how long to wait for a silent replica that is not lost; 0: lost() is never called
-
-    def __post_init__(self) -> None:
-        if not 0 < 2 * self.heartbeat_s <= self.election_min_s < self.election_max_s:
-            raise ValueError("the settings must satisfy 0 < 2 * heartbeat_s <= election_min_s < election_max_s")
 
 
 class Turn(NamedTuple):
@@ -82,26 +56,13 @@ class Turn(NamedTuple):
     behind: int                      # the replica to fetch a checkpoint from; 0: none is needed
 
 
-class Raft:
+class Raft(RaftState):
     def __init__(self, replica: int, log: Log, now: float, settings: Settings | None = None) -> None:
-        self.replica = replica
-        self.log = log
-        self.settings = settings or Settings()
-        log.follow()
-        self.trail = Trail(log.sections())
-        state = log.state()
-        self.term, self.vote = state.term, state.vote
-        if self.trail.newest.term > self.term:               # a crash can keep a mark and lose the state before it
-            self.term, self.vote = self.trail.newest.term, 0
-        self.committed = log.start
+        super().__init__(replica, log, settings)
         self._shared = log.start                             # this log matches the current leader's up to here
         self.leader = 0                                      # whom it follows; 0: not known
         self.leading: Leader | None = None
-        self.is_gone = False                                 # removed from the group for ever
-        self.reads: list[tuple[int, int | None]] = []
         self._behind = 0
-        self._messages: list[AnyMessage] = []
-        self._promises: deque[tuple[int, AnyMessage]] = deque()      # sent once `synced` has reached the number
         self._campaign = ""                                  # "", "trial" or "vote"
         self._votes: set[int] = set()
         self._attempts = 0
@@ -110,11 +71,6 @@ class Raft:
         self._rest(now)
         if self.members.newest_id == 1 and self.members.voters == (1,):
             self._deadline = now                             # there has never been anyone else to wait for
-
-    @property
-    def members(self) -> Members:
-        """As the newest mark of the log says, committed or not."""
-        return self.trail.newest.members
 
     @property
     def accepts(self) -> bool:
@@ -222,11 +178,6 @@ class Raft:
         wait meanwhile, and resume here if it takes too long."""
         self._leader().transfer(heir, now)
 
-    def has_removed(self, replica: int) -> bool:
-        """Whether the group has removed it for ever. `members` may say so too early: a change that is not committed may
-        be taken back."""
-        return self.trail.members_at(self.committed).is_gone(replica)
-
     def _leader(self) -> Leader:
         if not self.leading:
             raise ChangeRefused(f"replica {self.replica} does not lead; {self.leader or 'nobody known'} does")
@@ -249,21 +200,6 @@ class Raft:
         """Messages to this replica were dropped."""
         if self.leading and (peer := self.leading.peers.get(replica)) and peer.streaming:
             peer.ask(peer.match or peer.sent)
-
-    # ---- used by Leader, too ---------------------------------------------------------------------
-
-    def send(self, message: AnyMessage, promise: bool = False) -> None:
-        if promise:
-            self._promises.append((self.log.written, message))
-        else:
-            self._messages.append(message)
-
-    def commit(self, index: int) -> None:
-        if index > self.committed:
-            if index > self.log.last:
-                raise Impossible(f"entry {index} is committed, and this log ends at {self.log.last}")
-            self.committed = index
-            self.is_gone = self.is_gone or self.has_removed(self.replica)
 
     # ---- elections -------------------------------------------------------------------------------
 

@@ -9,6 +9,7 @@ from unittest import mock
 
 from phantomdb.cluster.leader import Leader
 from phantomdb.cluster.raft import Raft
+from phantomdb.cluster.raft_state import RaftState
 from phantomdb.cluster.rounds import Rounds
 
 
@@ -46,7 +47,7 @@ MUTANTS = {
     "takes entries behind a gap": Mutant(
         Raft, "_take", "not trail.has(after, message.after_term)", "False", "log matching|this log ends", 76),
     "takes commits back": Mutant(
-        Raft, "commit", "if index > self.committed", "if index != self.committed", "went back", 51),
+        RaftState, "commit", "if index > self.committed", "if index != self.committed", "went back", 51),
     "reads without asking a majority": Mutant(
         Rounds, "read", "0 if leased else self.newest + 1", "0", "not linearizable", 6),
     "reads before its first entry is committed": Mutant(

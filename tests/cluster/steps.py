@@ -6,7 +6,8 @@ from collections.abc import Iterable
 from phantomdb.cluster.log import State
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import AnyMessage, VoteReply, decode, encode
-from phantomdb.cluster.raft import Raft, Settings, Turn
+from phantomdb.cluster.raft import Raft, Turn
+from phantomdb.cluster.raft_state import Settings
 from phantomdb.testing.memory_log import MARK, MemoryLog
 
 

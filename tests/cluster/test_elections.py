@@ -10,7 +10,7 @@ from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import State
 from phantomdb.cluster.messages import (Append, AppendReply, Heartbeat, HeartbeatReply, TakeOver, VoteReply,
                                         VoteRequest)
-from phantomdb.cluster.raft import Impossible, Settings
+from phantomdb.cluster.raft_state import Impossible, Settings
 
 
 def test_a_replica_starts_as_a_follower() -> None:

@@ -9,7 +9,7 @@ from steps import Group
 from phantomdb.cluster.log import LogFull, Section, State
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import Append, AppendReply, Behind, Heartbeat, Refusal
-from phantomdb.cluster.raft import Impossible
+from phantomdb.cluster.raft_state import Impossible
 from phantomdb.testing.memory_log import MemoryLog
 
 MEMBERS = Members((1, 2, 3), newest_id=3)
