@@ -10,7 +10,7 @@ from phantomdb.testing.linearizability import Call, is_linearizable
 from phantomdb.testing.machine import RegisterOperation
 
 if TYPE_CHECKING:
-    from phantomdb.testing.simulation import Simulation
+    from phantomdb.testing.group import Group
 
 ATTEMPTS = 10
 
@@ -23,9 +23,9 @@ class _Record(Struct):
 
 
 class Clients:
-    def __init__(self, simulation: Simulation) -> None:
-        self.simulation = simulation
-        self.world = simulation.world
+    def __init__(self, group: Group) -> None:
+        self.group = group
+        self.world = group.world
         random = self.world.random
         self.count = random.choice([2, 4, 8])
         self.keys = random.choice([1, 3])
@@ -34,7 +34,6 @@ class Clients:
         self.answered = 0
         self.waiting: set[int] = set()                       # clients that wait for an answer
         self.records: dict[tuple[int, int], _Record] = {}
-        self.effects: dict[tuple[int, int], tuple[float, int]] = {}      # (time when first applied, result)
 
     def begin(self) -> None:
         for client in range(self.count):
@@ -60,19 +59,19 @@ class Clients:
         record = self.records[operation.client, operation.number]
         if record.end:
             return
-        random, simulation = self.world.random, self.simulation
+        random, group = self.world.random, self.group
         if not attempts:                                     # the outcome stays unknown to this client
             self._rest(operation)
             return
         # Reads go to any machine, so that some reach a deposed leader.
-        machine = simulation.machines.get(leader) if operation.kind != "read" or random.random() < 0.3 else None
-        machine = machine or random.choice(simulation.running)
+        machine = group.machines.get(leader) if operation.kind != "read" or random.random() < 0.3 else None
+        machine = machine or random.choice(group.running)
         is_answered = False
 
         def answer(result: int | None, hint: int) -> None:
-            if random.random() < self.simulation.network.loss:
+            if random.random() < self.group.network.loss:
                 return
-            self.world.after(simulation.network.delay_s * random.random(), take, result, hint)
+            self.world.after(group.network.delay_s * random.random(), take, result, hint)
 
         def take(result: int | None, hint: int) -> None:
             nonlocal is_answered
@@ -80,7 +79,7 @@ class Clients:
                 return
             is_answered = True
             if result is None:
-                self.world.after(simulation.tick_s * 4 * random.random(), self._ask, operation, attempts - 1, hint)
+                self.world.after(group.tick_s * 4 * random.random(), self._ask, operation, attempts - 1, hint)
                 return
             record.end, record.result = self.world.now, result
             self.answered += 1
@@ -92,17 +91,13 @@ class Clients:
                 is_answered = True
                 self._ask(operation, attempts - 1, 0)
 
-        self.world.after(simulation.network.delay_s * random.random(), machine.ask, operation, answer)
-        self.world.after(simulation.settings.election_min_s * random.uniform(0.2, 2.0), give_up)
+        self.world.after(group.network.delay_s * random.random(), machine.ask, operation, answer)
+        self.world.after(group.settings.election_min_s * random.uniform(0.2, 2.0), give_up)
 
     def _rest(self, operation: RegisterOperation) -> None:
         self.waiting.discard(operation.client)
         self.world.after(self.world.random.expovariate(1 / self.pause_s), self._next, operation.client,
                          operation.number + 1)
-
-    def took_effect(self, operation: RegisterOperation, result: int | None) -> None:
-        if result is not None:
-            self.effects.setdefault((operation.client, operation.number), (self.world.now, result))
 
     def check(self) -> None:
         """Nothing acknowledged is lost, and each register is linearizable."""
@@ -110,7 +105,7 @@ class Clients:
         for (client, number), record in self.records.items():
             operation, end, result = record.operation, record.end, record.result
             if operation.kind != "read":
-                effect = self.effects.get((client, number))
+                effect = self.group.effects.get((client, number))
                 if effect is None:
                     if end:
                         raise Violation(f"operation {number} of client {client} was acknowledged but is lost")

@@ -4,22 +4,22 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from phantomdb.testing.group import Group
     from phantomdb.testing.machine import Machine
-    from phantomdb.testing.simulation import Simulation
 
 
 class Faults:
-    def __init__(self, simulation: Simulation) -> None:
-        self.simulation = simulation
-        self.world = simulation.world
-        self.network = simulation.network
+    def __init__(self, group: Group) -> None:
+        self.group = group
+        self.world = group.world
+        self.network = group.network
         random = self.world.random
         kinds = [self.partition, self.isolate_leader, self.cut_one_way, self.clog, self.noise, self.crash,
                  self.power_loss, self.pause, self.slow_disk, self.full_disk, self.lose_disk, self.compact,
                  self.transfer]
         share = random.choice([0.2, 0.6])                    # few kinds at a time reveal bugs that many would hide
         self.kinds = [kind for kind in kinds if random.random() < share] or kinds
-        self.pause_s = simulation.settings.election_min_s * random.choice([0.3, 1.0, 5.0])   # between two, on average
+        self.pause_s = group.settings.election_min_s * random.choice([0.3, 1.0, 5.0])        # between two, on average
         self.active = True
 
     def begin(self) -> None:
@@ -34,12 +34,12 @@ class Faults:
 
     def _some_machine(self) -> Machine:
         """Often picks the leader, because most bugs begin with its failure."""
-        leader = self.simulation.leader() if self.world.random.random() < 0.4 else None
-        return leader or self.world.random.choice(self.simulation.running)
+        leader = self.group.leader() if self.world.random.random() < 0.4 else None
+        return leader or self.world.random.choice(self.group.running)
 
     def _duration(self) -> float:
         """From less than a heartbeat to longer than an election."""
-        return self.simulation.settings.election_min_s * self.world.random.choice([0.1, 1.0, 4.0]) * (
+        return self.group.settings.election_min_s * self.world.random.choice([0.1, 1.0, 4.0]) * (
             0.5 + self.world.random.random())
 
     # ---- network ---------------------------------------------------------------------------------
@@ -49,22 +49,22 @@ class Faults:
         self.world.after(duration_s or self._duration(), self.network.cut.difference_update, links)
 
     def partition(self) -> None:
-        replicas = list(self.simulation.machines)
+        replicas = list(self.group.machines)
         share = self.world.random.choice([0.0, 0.5])         # one alone, or about half
         side = {self._some_machine().replica, *(replica for replica in replicas if self.world.random.random() < share)}
         self._cut({(a, b) for a in replicas for b in replicas if (a in side) != (b in side)})
 
     def isolate_leader(self) -> None:
         """Isolate it until the others have elected a new leader. Clients still reach it."""
-        leader = self.simulation.leader()
+        leader = self.group.leader()
         if leader:
-            others = [replica for replica in self.simulation.machines if replica != leader.replica]
+            others = [replica for replica in self.group.machines if replica != leader.replica]
             links = {(leader.replica, other) for other in others} | {(other, leader.replica) for other in others}
-            self._cut(links, 5 * self.simulation.settings.election_min_s)
+            self._cut(links, 5 * self.group.settings.election_min_s)
 
     def cut_one_way(self) -> None:
         deaf = self._some_machine().replica
-        self._cut({(other, deaf) for other in self.simulation.machines if self.world.random.random() < 0.7})
+        self._cut({(other, deaf) for other in self.group.machines if self.world.random.random() < 0.7})
 
     def clog(self) -> None:
         link = (self._some_machine().replica, self._some_machine().replica)
@@ -86,10 +86,10 @@ class Faults:
     def _crash(self, machine: Machine) -> None:
         if machine.is_up:
             machine.crash()
-            self.world.after(self._duration(), self.simulation.restart, machine)
+            self.world.after(self._duration(), self.group.restart, machine)
 
     def power_loss(self) -> None:
-        for machine in self.simulation.running:
+        for machine in self.group.running:
             self._crash(machine)
 
     def pause(self) -> None:
@@ -99,7 +99,7 @@ class Faults:
 
     def slow_disk(self) -> None:
         machine = self._some_machine()
-        machine.sync_s = self.simulation.sync_s * self.world.random.choice([1, 1, 10, 100])
+        machine.sync_s = self.group.sync_s * self.world.random.choice([1, 1, 10, 100])
 
     def full_disk(self) -> None:
         log = self._some_machine().log
@@ -108,16 +108,16 @@ class Faults:
 
     def lose_disk(self) -> None:
         """Lose a disk for good. A group of three or more survives one such loss at a time."""
-        simulation = self.simulation
-        for machine in simulation.running:
+        group = self.group
+        for machine in group.running:
             members = machine.raft.members
-            groups = [members.voters, members.outgoing] if members.outgoing else [members.voters]
-            if (members.voters and min(map(len, groups)) < 3) or not simulation.lost.isdisjoint(members.all):
+            sides = [members.voters, members.outgoing] if members.outgoing else [members.voters]
+            if (members.voters and min(map(len, sides)) < 3) or not group.lost.isdisjoint(members.all):
                 return
         machine = self._some_machine()
         if machine.is_up:
             machine.crash()
-        simulation.lose(machine)
+        group.lose(machine)
 
     # ---- upkeep that may come at any time --------------------------------------------------------
 
@@ -125,6 +125,6 @@ class Faults:
         self._some_machine().compact()
 
     def transfer(self) -> None:
-        leader = self.simulation.leader()
+        leader = self.group.leader()
         if leader and len(leader.raft.members.voters) > 1:
             leader.hand_over()

@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 import msgspec
 
@@ -15,11 +15,10 @@ from phantomdb.cluster import checkpoints, messages
 from phantomdb.cluster.checkpoints import Checkpoint, Fetch, File
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
-from phantomdb.cluster.raft import Raft, Settings
+from phantomdb.cluster.raft import Raft
+from phantomdb.cluster.raft_state import Settings
 from phantomdb.testing.memory_log import MARK, MemoryLog
-
-if TYPE_CHECKING:
-    from phantomdb.testing.simulation import Simulation
+from phantomdb.testing.world import World
 
 
 class RegisterOperation(msgspec.Struct, frozen=True, array_like=True):
@@ -56,10 +55,26 @@ decode_store = msgspec.msgpack.Decoder(Store).decode
 Answer = Callable[[int | None, int], None]                   # (result or None, the leader as far as known)
 
 
+class Environment(Protocol):
+    """The group around a machine (group.py): it sets the timing, carries the messages and checks each step."""
+
+    world: World
+    tick_s: float
+    sync_s: float
+    fetch_retry_s: float
+    piece_bytes: int
+
+    def send(self, source: int, target: int, message: bytes) -> None: ...
+    def lost_to(self, replica: int) -> list[int]: ...
+    def end_turn(self, machine: Machine, outgoing: list[messages.AnyMessage]) -> None: ...
+    def check_applied(self, machine: Machine, index: int, data: bytes) -> None: ...
+    def took_effect(self, operation: RegisterOperation, result: int | None) -> None: ...
+
+
 class Machine:
-    def __init__(self, simulation: Simulation, replica: int, log: MemoryLog) -> None:
-        self.simulation = simulation
-        self.world = simulation.world
+    def __init__(self, environment: Environment, replica: int, log: MemoryLog) -> None:
+        self.environment = environment
+        self.world = environment.world
         self.replica = replica
         self.log = log
         self.clock_rate = 1.0
@@ -67,7 +82,7 @@ class Machine:
         self.life = 0                                        # counts starts; calls planned before a restart are dropped
         self.is_up = False
         self.paused_until = 0.0
-        self.sync_s = simulation.sync_s
+        self.sync_s = environment.sync_s
         self.raft: Raft
         self._put_off: deque[tuple[Callable[..., None], tuple[Any, ...]]] = deque()
 
@@ -122,8 +137,8 @@ class Machine:
     # ---- what happens ----------------------------------------------------------------------------
 
     def _tick(self, life: int) -> None:
-        self.plan(self.simulation.tick_s, self._tick, life)
-        for other in self.simulation.lost_to(self.replica):
+        self.plan(self.environment.tick_s, self._tick, life)
+        for other in self.environment.lost_to(self.replica):
             self.raft.lost(other, self.now())
         self.raft.tick(self.now())
         if self.fetch:
@@ -144,10 +159,7 @@ class Machine:
     def turn(self) -> None:
         raft, log = self.raft, self.log
         turn = raft.turn(self.now())
-        for message in turn.messages:
-            self.simulation.invariants.check_vote(message)
-            self.simulation.send(self.replica, message.to, messages.encode(message))
-        self.simulation.invariants.check_turn(self, self.simulation.running)
+        self.environment.end_turn(self, turn.messages)
         self._apply(turn.committed)
         for number, index in turn.reads:
             key, answer = self.reads.pop(number, (0, None))
@@ -158,8 +170,8 @@ class Machine:
         if self.ready_reads:
             self._answer_reads()
         if turn.behind and (self.fetch is None or self.fetch.source != turn.behind):
-            settings = self.simulation
-            self.fetch = Fetch(self.replica, turn.behind, self, settings.fetch_retry_s, settings.piece_bytes)
+            environment = self.environment
+            self.fetch = Fetch(self.replica, turn.behind, self, environment.fetch_retry_s, environment.piece_bytes)
             self._send_requests(self.fetch.tick(self.now()))
         if log.written > log.synced and not self.is_syncing:
             self.is_syncing = True
@@ -175,12 +187,12 @@ class Machine:
         if committed <= self.applied:
             return
         for index, data in self.log.entries(self.applied, committed):
-            self.simulation.invariants.check_applied(self, self.applied, index, data)
+            self.environment.check_applied(self, index, data)
             self.applied = index
             if data != MARK:
                 operation = decode_operation(data)
                 result = self.store.apply(operation)
-                self.simulation.took_effect(operation, result)
+                self.environment.took_effect(operation, result)
                 answer = self.waiting.pop((operation.client, operation.number), None)
                 if answer:
                     answer(result, self.replica)
@@ -252,12 +264,12 @@ class Machine:
 
     def _send_requests(self, requests: list[checkpoints.Request]) -> None:
         for request in requests:
-            self.simulation.send(self.replica, request.to, b"C" + checkpoints.encode(request))
+            self.environment.send(self.replica, request.to, b"C" + checkpoints.encode(request))
 
     def _receive_checkpoint(self, message: checkpoints.Request | checkpoints.Description | checkpoints.Piece) -> None:
         if isinstance(message, checkpoints.Request):
             if message.to == self.replica and (reply := checkpoints.answer(message, self)):
-                self.simulation.send(self.replica, reply.to, b"C" + checkpoints.encode(reply))
+                self.environment.send(self.replica, reply.to, b"C" + checkpoints.encode(reply))
         elif self.fetch:
             self._send_requests(self.fetch.step(message, self.now()))
             if self.fetch.is_done and self.fetch.checkpoint:

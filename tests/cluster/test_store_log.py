@@ -6,13 +6,13 @@ from disk_log import PREFIX, DiskLog
 
 from phantomdb.cluster.log import State
 from phantomdb.cluster.members import Members
-from phantomdb.testing import simulation
+from phantomdb.testing import group
 from phantomdb.testing.simulation import Simulation
 
 
 @pytest.fixture(autouse=True)
 def _real_logs(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(simulation, "MemoryLog", DiskLog)
+    monkeypatch.setattr(group, "MemoryLog", DiskLog)
 
 
 def run(seed: int, seconds: float = 2.0) -> None:
