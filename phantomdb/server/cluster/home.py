@@ -1,27 +1,19 @@
-"""Owns a server's database, which in a cluster may have to be reopened while the server runs.
-
-    main thread     serving() --> clients are answered --> stop() --> nobody uses it --> serving() again --> ...
-    another thread                     move(work) --------^                 '--> work() --^
-
-That happens in two cases: the first --join turns a standalone database into the first node of a cluster, and a node
-that is far behind installs a copy of another's database. Clients wait meanwhile, then continue by themselves.
-"""
+"""Opens a server's database, standalone or as a node. The first --join turns a standalone database into a node."""
 from __future__ import annotations
 
 import logging
 import os
 import threading
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from hmac import compare_digest
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.database import Database
-from phantomdb.core.errors import CorruptionError, InvalidArgument, NotLeader
+from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.core.storage.file_names import CURRENT, NODE
 from phantomdb.server.callers import is_loopback
+from phantomdb.server.cluster.served import ServedDatabase, advice_for_damage
 from phantomdb.server.listening import listen
 
 if TYPE_CHECKING:
@@ -78,32 +70,17 @@ def save_secret(file: Path, data: bytes) -> None:
         os.fsync(target.fileno())
 
 
-@contextmanager
-def _advice() -> Iterator[None]:
-    """Adds to a CorruptionError that a damaged node needs no repair."""
-    try:
-        yield
-    except CorruptionError as error:
-        raise CorruptionError(f"{error}. The other nodes have the data: start this one with a new, empty folder and "
-                              "--join, and it gets a copy") from None
-
-
-class Home:
+class Home(ServedDatabase):
     """Opens the database in `directory`: as a node if the folder is a node's or `join` names a cluster. Raises
     InvalidArgument and the errors of open()."""
 
     def __init__(self, directory: Path, options: Options, addresses: Addresses, secrets: Path, join: str | None = None,
                  certificate: Path | None = None) -> None:
-        """`secrets` is the folder of the key files; `certificate` is the one for HTTPS."""
-        self.secrets, self.certificate = secrets, certificate
-        self.directory, self._options, self._addresses = str(directory), options, addresses
-        self._changed = threading.Condition()
-        self._is_served = self._is_moving = False            # the condition guards these and `_stop`
-        self._stop: Callable[[], object] | None = None
-        self.moves = 0
-        self.failure: BaseException | None = None            # the error that ends the server
+        """`certificate` is the one for HTTPS."""
+        super().__init__(directory, options, secrets)
+        self.certificate, self._addresses = certificate, addresses
         self.member: Member | None = None
-        self.others: Target | None = None                    # the nodes that --join names
+        self._others: Target | None = None                   # the nodes that --join names
         identity = self._identity(join)
         if identity is None:
             self.database = Database(directory, options)
@@ -120,7 +97,7 @@ class Home:
         if not Path(self.directory, NODE).exists() and join is None:
             return None                                      # without importing the cluster's modules
         from phantomdb.cluster import identity
-        with _advice():
+        with advice_for_damage():
             saved = identity.read(self.directory)
         if not self._addresses.client:
             raise InvalidArgument(f"{self.directory} is a node's folder, so the server needs --node-port")
@@ -130,12 +107,12 @@ class Home:
         if join is None:
             return saved
         from phantomdb.client.cluster import nodes_at
-        self.others = nodes_at(join)
+        self._others = nodes_at(join)
         if saved is None:
             if Path(self.directory, CURRENT).exists():
                 raise InvalidArgument(f"{self.directory} has a database of its own: join with a new folder, which gets "
                                       "a copy of the cluster's data")
-            saved = self._joined(self.others)
+            saved = self._joined(self._others)
         return saved
 
     def _joined(self, others: Target) -> Identity:
@@ -158,40 +135,12 @@ class Home:
                 identity.learn(ask(others, "join", identity.cluster, packed([own]), timeout_s=JOIN_TIMEOUT_S))
                 return identity
 
-    def _open_as_node(self) -> None:
-        with _advice():
-            self.database = Database(self.directory, replace(self._options, replicated=True, durability="commit"))
-
     def _begin(self, identity: Identity) -> None:
         from phantomdb.server.cluster.member import Member
         identity.move(*self._addresses)
         identity.write(self.directory)
-        self.member = Member(self, identity)
+        self.member = Member(self, identity, self._others)
         self.member.start()
-
-    # ---------------------------------------------------------------- for the main thread
-
-    @contextmanager
-    def serving(self) -> Iterator[Database]:
-        """Waits until the database can be served. Raises the error that has ended the node, if any."""
-        with self._changed:
-            self._changed.wait_for(lambda: not self._is_moving)
-            if self.failure is not None:
-                raise self.failure
-            self._is_served, self._stop = True, None
-        try:
-            yield self.database
-        finally:
-            with self._changed:
-                self._is_served = False
-                self._changed.notify_all()
-
-    def stop_with(self, stop: Callable[[], object], moves: int) -> None:
-        """Register how to stop serving. Stops at once if there has been a move since the count `moves` was read."""
-        with self._changed:
-            self._stop = stop
-            if self.moves != moves or self.failure is not None:
-                stop()
 
     def close(self) -> None:
         if self.member is not None:
@@ -204,38 +153,7 @@ class Home:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    # ---------------------------------------------------------------- for others
-
-    def move(self, work: Callable[[], Any]) -> None:
-        """Stop serving, and call `work` once the database is no longer in use."""
-        with self._changed:
-            self._is_moving = True
-            self.moves += 1
-            if self._stop is not None:
-                self._stop()
-            self._changed.wait_for(lambda: not self._is_served)
-        try:
-            work()
-        except BaseException as error:
-            self.failure = error
-            raise
-        finally:
-            with self._changed:
-                self._is_moving = False
-                self._changed.notify_all()
-
-    def reopen(self, between: Callable[[], object]) -> None:
-        """For move(): close the database, call `between`, and reopen it as a node's."""
-        self.database.close()
-        between()
-        self._open_as_node()
-
-    def fail(self, error: BaseException) -> None:
-        """The node cannot go on; the server ends, and says why."""
-        with self._changed:
-            self.failure = error
-            if self._stop is not None:
-                self._stop()
+    # ---------------------------------------------------------------- for clients and other nodes
 
     def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0) -> None:
         """Called before any read or write for a client. With `reads_anywhere` a follower may answer, if it lags by at

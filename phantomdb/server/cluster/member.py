@@ -37,7 +37,7 @@ from phantomdb.server.node.gate import SECRET_FILE, public_of, secret_of
 
 if TYPE_CHECKING:
     from phantomdb.client.servers import Target
-    from phantomdb.server.cluster.home import Home
+    from phantomdb.server.cluster.served import ServedDatabase
 
 LOOK_S = 1.0                             # between checks of addresses and voters
 ELECTION_S = 4.0                         # how long a client's call waits for a leader
@@ -54,11 +54,13 @@ log = logging.getLogger("phantomdb.server")
 class Member:
     """Runs from start() to close(). Raises NewerFormat if the cluster uses a newer format."""
 
-    def __init__(self, home: Home, identity: Identity) -> None:
-        self._home, self.identity, self.replica = home, identity, identity.replica
+    def __init__(self, served: ServedDatabase, identity: Identity, contacts: Target | None) -> None:
+        """`contacts` are the nodes that --join names."""
+        self._contacts = contacts
+        self._served, self.identity, self.replica = served, identity, identity.replica
         self._own = identity.locations[identity.replica]
         keys = None if identity.keys is None else Keys(*(key.encode() for key in identity.keys))
-        store_log = StoreLog(home.database.store)
+        store_log = StoreLog(served.database.store)
         if (used := store_log.sections()[-1].members.format) > formats.FORMAT:
             raise NewerFormat(f"the cluster uses format {used}, and this version reads {formats.FORMAT}: install the "
                               "version that the other nodes have")
@@ -66,8 +68,8 @@ class Member:
         self.node = Node(self.replica, store_log, transport, self._replace)
         self._mutex = threading.Lock()                       # guards the identity
         self._is_ending = threading.Event()
-        self._conditions = Conditions(self.replica, home.directory, home.secrets,
-                                      RESERVE_SEGMENTS * home.database.options.log_segment_bytes)
+        self._conditions = Conditions(self.replica, served.directory, served.secrets,
+                                      RESERVE_SEGMENTS * served.database.options.log_segment_bytes)
         self._fresh_at = float("-inf")                       # all commits before this time are readable here
         self._thread = threading.Thread(target=self._look, name="phantomdb-members", daemon=True)
 
@@ -86,11 +88,11 @@ class Member:
 
     def _replace(self, arrival: IncomingCheckpoint) -> LocalStore:
         """Called in the node's thread when another node's database has arrived for this lagging node."""
-        home = self._home
-        before = home.database.store
-        home.move(lambda: home.reopen(lambda: arrival.install(before)))
+        served = self._served
+        before = served.database.store
+        served.move(lambda: served.reopen(lambda: arrival.install(before)))
         log.info("cluster", extra={"facts": {"node": self.replica, "is": "up to date by another node's tables"}})
-        return home.database.store
+        return served.database.store
 
     # ---------------------------------------------------------------- clients
 
@@ -162,7 +164,7 @@ class Member:
         with self._mutex:
             if not self.identity.learn(data):
                 return
-            self.identity.write(self._home.directory)
+            self.identity.write(self._served.directory)
         self._connect()
 
     def _exchange(self, address: str) -> None:
@@ -175,7 +177,7 @@ class Member:
             self._learn(locations)
             self._conditions.learn(other, condition)
         except NodeRemoved as error:
-            self._home.fail(error)
+            self._served.fail(error)
         except (PhantomError, OSError, ValueError):          # it is down or incompatible, or a disk is full
             pass
 
@@ -183,23 +185,23 @@ class Member:
         """The target for a node's address. All nodes share one key for encrypted connections."""
         if self.identity.keys is None:
             return nodes_at(address)
-        return nodes_at(f"phantomdb://{address}?server={public_of(secret_of(self._home.secrets / SECRET_FILE))}")
+        return nodes_at(f"phantomdb://{address}?server={public_of(secret_of(self._served.secrets / SECRET_FILE))}")
 
     def _look(self) -> None:
         try:
             self._tend()
         except BaseException as error:  # noqa: BLE001    nobody else would see it
-            self._home.fail(error)
+            self._served.fail(error)
 
     def _tend(self) -> None:
-        joined = [] if self._home.others is None else list(map(shown, self._home.others.servers.addresses))
+        joined = [] if self._contacts is None else list(map(shown, self._contacts.servers.addresses))
         for address in {*joined, *self._others()}:
             self._exchange(address)
         for turn in itertools.count():
             if self._is_ending.wait(LOOK_S):
                 return
             if self.node.failure is not None:
-                self._home.fail(self.node.failure)
+                self._served.fail(self.node.failure)
                 return
             self._join_again()
             if addresses := self._others():
@@ -220,11 +222,11 @@ class Member:
 
     def _join_again(self) -> None:
         """Repeat the request to join: the process may have ended before it was answered."""
-        if self._home.others is not None and self.replica not in self.node.raft.members.all:
+        if self._contacts is not None and self.replica not in self.node.raft.members.all:
             try:
-                self._learn(ask_once(self._home.others, "join", self.identity.cluster, packed([self._own])))
+                self._learn(ask_once(self._contacts, "join", self.identity.cluster, packed([self._own])))
             except NumberTaken as error:
-                self._home.fail(error)
+                self._served.fail(error)
             except (PhantomError, TimeoutError):             # no leader now
                 pass
 
@@ -294,7 +296,7 @@ class Member:
 
     def _invite(self) -> dict[str, Any]:
         self._lead()
-        files = [file for name in (SECRET_FILE, FILE_NAME) if (file := self._home.secrets / name).exists()]
+        files = [file for name in (SECRET_FILE, FILE_NAME) if (file := self._served.secrets / name).exists()]
         return {"cluster": self.identity.cluster, "newest": self.node.raft.members.newest_id,
                 "keys": self.identity.keys, "secrets": {file.name: file.read_bytes() for file in files}}
 
@@ -382,12 +384,12 @@ class Member:
         """The current timestamp, at which all nodes then compute _digest()."""
         self._lead()
         self.require()
-        return self._home.database.timestamp
+        return self._served.database.timestamp
 
     def _digest(self, timestamp: int) -> str:
         """The digest of this node's data as of the timestamp."""
         self.require(reads_anywhere=True)
-        return digest(self._home.database, timestamp)
+        return digest(self._served.database, timestamp)
 
     def _status(self) -> dict[str, Any]:
         """As the leader sees it; without one, as this node does."""
