@@ -343,12 +343,12 @@ def test_what_is_put_while_the_last_was_sent_is_sent() -> None:
         wants = False
         threads: list[threading.Thread] = []
 
-        def wants_to_write(self, sender: Sender, wants: bool) -> None:
-            if not wants:
+        def watch(self, connection: socket.socket, *, reads: bool, writes: bool) -> None:
+            if not writes:
                 self.threads.append(threading.Thread(target=sender.send_bytes, args=(bytes(10 << 20),)))
                 self.threads[-1].start()
                 self.threads[-1].join(0.2)
-            self.wants = wants
+            self.wants = writes
 
     with ours, theirs:
         ours.setblocking(False)

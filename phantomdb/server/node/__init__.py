@@ -1,6 +1,7 @@
 """The database over ZeroMQ's protocol, for phantomdb.connect() and any other client: docs/protocol.md.
 
     loop.py    sockets and frames: one thread reads for all connections
+    server_state.py  what the connections share
     quick.py   the requests that this thread answers itself
     changes.py ... and the commits that it begins
     gate.py    authentication by keys

@@ -11,12 +11,11 @@ import contextlib
 import inspect
 import itertools
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb import __version__
 from phantomdb.client.errors import Unauthorized, described
 from phantomdb.client.types import type_to_wire
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import InvalidArgument, NotLeader, SnapshotClosed
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.result import Result
@@ -24,23 +23,19 @@ from phantomdb.core.query.session_state import require
 from phantomdb.core.roles import Role
 from phantomdb.core.stopping import thread
 from phantomdb.core.storage.transactions import ISOLATIONS
-from phantomdb.server.node.files import FileCalls
 from phantomdb.server.node.quick import QuickCalls
-from phantomdb.server.node.receipts import Receipts
+from phantomdb.server.node.receipts import Holder, Receipts
+from phantomdb.server.node.session_calls import SessionCalls
 from phantomdb.server.node.streams import Stream, opened
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
-    from phantomdb.core.database import Database
-    from phantomdb.core.query.session import Session
-    from phantomdb.core.transactions import Transaction
-    from phantomdb.server.node.loop import NodeServer
-    from phantomdb.server.node.peer import Peer
+    from phantomdb.core._ext.wire.quick_answers import QuickAnswers
+    from phantomdb.server.node.server_state import ServerState
 
 VERSION = 1                              # of the protocol
 PAGE_ROWS = 10_000                       # in an answer; the rest waits for "next"
 STREAM_BYTES = 8 << 20                   # of Arrow data in a page
-COLLECTIONS_MAX = 1000                   # cached by one connection
 TEXTS_MAX = 1000                         # statements that a connection may refer to by number
 TEXT_LENGTH_MAX = 1 << 14                # longer statements contain their values, and are not repeated
 _READING_KEYS = ("get", "multi_get", "scan")
@@ -59,46 +54,35 @@ _DOCUMENTS = frozenset("""
 Answer = tuple[Any, ...]
 
 
-class Calls(FileCalls):
+class Client(Holder, Protocol):
+    """A connection, as far as its calls are concerned."""
+
+    quick: QuickAnswers
+
+    def admit(self) -> None: ...
+
+
+class Calls(SessionCalls):
     """The calls of one connection; one runs at a time. `is_trusted`: the operating system has identified the user."""
 
-    def __init__(self, server: NodeServer, peer: Peer, *, is_trusted: bool, is_far: bool = False) -> None:
-        super().__init__()
+    def __init__(self, server: ServerState, peer: Client, *, is_trusted: bool, is_far: bool = False) -> None:
+        super().__init__(server.database)
         self._server, self._peer, self._is_trusted, self._is_far = server, peer, is_trusted, is_far
-        self._session: Session | None = None
-        self._inner: Session | None = None                   # of the last transaction
         self._key: str | None = None                         # the client's API key
-        self.sql: Any = None
         self._takes_arrow = self._reads_anywhere = False
         self._max_staleness_s = 0.0
         self._settings: dict[str, str] = {}                  # of the session, as the client knows them
-        self.transaction: Transaction | None = None
         self._texts: dict[str, int] = {}                     # statements that the client may name by a number
         self._by_number: list[str] = []
         self._columns: dict[int, tuple[Any, Any]] = {}       # of their results, as the client knows them
-        self.collections: Bounded[str, Any] = Bounded(COLLECTIONS_MAX)       # for use outside transactions
         self._results: dict[int, Iterator[Any]] = {}         # unfetched pages, by number
         self._streams: dict[int, Stream] = {}
         self._snapshots: dict[int, Snapshot] = {}
         self._numbers = itertools.count(1)
-        self._interruption = Cancellation()                  # of the call that runs
-        self.generation_checked = 0                          # Gate.generation at the last check of its key
         self._identity: bytes | None = None                  # of a session that another connection may resume
-        self.receipts: Receipts | None = None
-        self._quick = QuickCalls(self, peer, server.changes)
+        self._quick = QuickCalls(self, peer.quick, server.changes, peer)
         self._by_name: dict[str, Callable[..., Answer]] = {
             name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")}
-
-    @property
-    def database(self) -> Database:
-        return self._server.database
-
-    @property
-    def session(self) -> Session:
-        """Raises Unauthorized before hello."""
-        if self._session is None:
-            raise Unauthorized("the first call of a connection is hello")
-        return self._session
 
     @property
     def is_welcome(self) -> bool:
@@ -151,11 +135,6 @@ class Calls(FileCalls):
         """Called between two calls."""
         if self._session is not None:
             self._quick.settle()
-
-    @property
-    def inner(self) -> Session | None:
-        """The session of the transaction that the call "begin" has started."""
-        return None if self.transaction is None else self._inner
 
     def expect(self) -> None:
         """Called before a call is handed to a thread, so that interrupt() ends it even before it has begun."""
@@ -214,6 +193,11 @@ class Calls(FileCalls):
         if self._server.home is not None and (member := self._server.home.member) is not None:
             about["nodes"] = member.clients()
         return "done", about
+
+    def call_outcome(self, session: bytes, number: int) -> Answer:
+        """The commit timestamp of a call, also of a session whose connection was lost; nil if it was not committed."""
+        _ = self.session
+        return "done", self._server.sessions.outcome(session, number, self._peer)
 
     def call_cluster(self, key: str, what: str, *arguments: Any) -> Answer:
         """For nodes, which know the cluster's name, and administrators. It needs no hello, and any node answers."""
@@ -286,16 +270,6 @@ class Calls(FileCalls):
         return ("rows", list(result.names), [type_to_wire(type_) for type_ in result.types], rows, result.tag,
                 count, left, notices, self.state, number, *changed_settings)
 
-    @property
-    def state(self) -> int:
-        """1: in a transaction that BEGIN started. 2: a statement failed in it, so it can only be rolled back. Plus 4 if
-        the session has state that a new session would lack."""
-        session = self._session
-        if session is None:
-            return 0
-        return (1 + session.is_failed if session.in_transaction else 0) + 4 * (
-            session.holds_state or bool(self.sql.prepared))
-
     def call_isolation(self, level: str) -> Answer:
         """Set the isolation level for BEGIN and for single statements."""
         if level not in ISOLATIONS:
@@ -320,63 +294,6 @@ class Calls(FileCalls):
     def call_forget(self, number: int) -> Answer:
         self._results.pop(number, None)
         return "done", None
-
-    # ---------------------------------------------------------------- transactions
-
-    def call_begin(self, isolation: str = "serializable", turn: int | None = None, holds: bool = False) -> Answer:
-        """`turn` is an advisory lock that the transaction takes before it reads anything. With `holds`, others cannot
-        change what it has read until it ends."""
-        session = self.session
-        if self.transaction is not None:
-            raise InvalidArgument("this connection already has a transaction; end it first")
-        transaction = self.database.transaction(isolation=isolation)         # type: ignore[arg-type]
-        self._inner = self.database.session(session.name, session.user, session.role)
-        self._inner.within = self._interruption              # while it waits for its turn
-        transaction.use(self._inner)
-        self.transaction = transaction
-        if turn is not None:
-            try:
-                transaction.sql("SELECT pg_advisory_xact_lock(?)", [turn])
-            except BaseException:
-                self.call_rollback()
-                raise
-        if holds:
-            transaction._begin_holding()
-        return "done", transaction.snapshot_timestamp
-
-    def call_commit(self) -> Answer:
-        transaction, self.transaction = self._open(), None
-        if self.receipts is not None:
-            self.receipts.take(transaction, is_all=False)
-        return "done", transaction.commit()
-
-    def call_rollback(self) -> Answer:
-        transaction, self.transaction = self.transaction, None
-        if transaction is not None:
-            transaction.rollback()
-        return "done", None
-
-    def call_outcome(self, session: bytes, number: int) -> Answer:
-        """The commit timestamp of a call, also of a session whose connection was lost; nil if it was not committed."""
-        _ = self.session
-        return "done", self._server.sessions.outcome(session, number, self._peer)
-
-    def call_mark(self) -> Answer:
-        """Set the mark of a savepoint."""
-        return "done", self._open().core.mark()
-
-    def call_rollback_to(self, mark: int) -> Answer:
-        self._open().core.rollback_to(mark)
-        return "done", None
-
-    def _open(self) -> Transaction:
-        if self.transaction is None:
-            from phantomdb.core.errors import TransactionClosed
-            raise TransactionClosed
-        return self.transaction
-
-    def _frontend(self, name: str) -> Any:
-        return (self.session if self.transaction is None else self.transaction).frontend(name)
 
     # ---------------------------------------------------------------- other languages
 

@@ -17,7 +17,6 @@ import struct
 import threading
 import time
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.client.frames import is_greeting
@@ -26,11 +25,10 @@ from phantomdb.core._ext.storage.files import forbid_disk_reads
 from phantomdb.core._ext.wire.zmtp import Frames
 from phantomdb.core.errors import PhantomError
 from phantomdb.server.node import gate
-from phantomdb.server.node.changes import Changes
 from phantomdb.server.node.gate import Gate
 from phantomdb.server.node.peer import Peer
-from phantomdb.server.node.receipts import Sessions
 from phantomdb.server.node.sending import RECEIVED_BYTES
+from phantomdb.server.node.server_state import ServerState
 
 if TYPE_CHECKING:
     import ssl
@@ -39,14 +37,12 @@ if TYPE_CHECKING:
     from phantomdb.server.cluster.home import Home
     from phantomdb.server.keys import KeyRing
     from phantomdb.server.node.wire_relay import WireRelay
-    from phantomdb.server.node.sending import Sender
     from phantomdb.server.node.wire_peer import WirePeer
 
 STRANGER_BYTES_MAX = 1 << 16             # of a message before hello
 STRANGER_S = 10.0                        # the time to say hello
 STRANGERS_MAX = 1000                     # connections before hello; beyond that the oldest is closed
 SENT_BYTES = 1 << 20                     # the send buffer, as far as the system allows
-THREADS_MAX = 1000                       # each may wait for a lock that another one holds
 FIRST_CLIENT_S = 10.0                    # for the program that started the server to connect
 REST_S = 0.5                             # between attempts to accept when file descriptors have run out
 _EXHAUSTED = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
@@ -57,24 +53,18 @@ _FAR = ("MongoDB's protocol needs TLS for other machines: phantomdb serve --cert
 _CREDENTIALS = struct.Struct("3i")
 
 
-class NodeServer:
+class NodeServer(ServerState):
     """Serves an open database on listening sockets. `keys` are the API keys; while there are none, local users are
     admitted. `secret` is the key for encrypted connections, which other machines need; `tls` is the same for clients of
     MongoDB's protocol."""
 
     def __init__(self, database: Database, listeners: Sequence[socket.socket], keys: KeyRing | None = None,
                  secret: bytes | None = None, home: Home | None = None, tls: ssl.SSLContext | None = None) -> None:
-        self.home = home                                     # set if the server may join a cluster
+        super().__init__(database, Gate(keys, secret), home)
         self._tls = tls
-        self.database, self.gate, self.sessions = database, Gate(keys, secret), Sessions(database)
-        self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-call")
-        self._epoll = select.epoll()
         self._listeners = {listener.fileno(): listener for listener in listeners}
         self._peers: dict[int, Peer | WirePeer | WireRelay | _Newcomer] = {}
-        self._mutex = threading.Lock()                       # guards the strangers
-        self._strangers: dict[int, float] = {}               # deadline for each pending hello, oldest first
         self._waker, self._woken = socket.socketpair()
-        self.changes = Changes(database.store.engine, database.store.replica)
         self._thread: threading.Thread | None = None
         self._is_closing = False
         self._has_served = False
@@ -86,11 +76,6 @@ class NodeServer:
         self._epoll.register(self._woken.fileno(), select.EPOLLIN)
         if self.changes.woken >= 0:
             self._epoll.register(self.changes.woken, select.EPOLLIN)
-
-    def is_current(self) -> bool:
-        """Whether a local read is certain to be up to date."""
-        replica = self.database.store.replica
-        return replica is None or replica.strict_ts() != 0
 
     def start(self) -> None:
         self._thread = threading.Thread(target=self.run, name="phantomdb-node", daemon=True)
@@ -141,11 +126,6 @@ class NodeServer:
             if left_s > 0 and count <= STRANGERS_MAX:
                 return left_s
             self._drop(self._peers[number])
-
-    def admit(self, peer: Sender) -> None:
-        """Called from any thread once the client has identified itself."""
-        with self._mutex:
-            self._strangers.pop(peer.connection.fileno(), None)
 
     def stop(self) -> None:
         """End run(). Any thread or a signal handler may call this."""
@@ -244,17 +224,6 @@ class NodeServer:
             return WireRelay(self, connection, leader)
         from phantomdb.server.node.wire_peer import WirePeer
         return WirePeer(self, connection, is_trusted=is_trusted, is_far=is_far)
-
-    def wants_to_write(self, peer: Sender, wants: bool) -> None:
-        """Set whether flush() is called when the socket becomes writable. Any thread may call this."""
-        with contextlib.suppress(OSError, ValueError):
-            self._epoll.modify(peer.connection.fileno(), (0 if peer.is_paused else select.EPOLLIN) | (
-                select.EPOLLOUT if wants else 0))
-
-    def wants_to_read(self, peer: Sender, wants: bool) -> None:
-        """Set whether the connection is read; if not, the client is held back. Any thread may call this."""
-        peer.is_paused = not wants
-        self.wants_to_write(peer, peer.has_unsent)
 
     def _drop(self, peer: Peer | WirePeer | WireRelay | _Newcomer) -> None:
         number = peer.connection.fileno()

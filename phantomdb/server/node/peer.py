@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     import socket
 
     from phantomdb.client import curve
-    from phantomdb.server.node.loop import NodeServer
+    from phantomdb.server.node.server_state import ServerState
 
 MESSAGE_BYTES_MAX = 256 << 20
 WAITING_MAX = 10_000                     # calls that a client may send without waiting for answers
@@ -31,7 +31,7 @@ WAITING_BYTES = 64 << 20                 # of such calls; beyond it reading paus
 class Peer(Sender):
     """Methods are for the loop's thread unless they say otherwise."""
 
-    def __init__(self, server: NodeServer, connection: socket.socket, received: Frames, *, is_trusted: bool,
+    def __init__(self, server: ServerState, connection: socket.socket, received: Frames, *, is_trusted: bool,
                  is_far: bool = False) -> None:
         super().__init__(server, connection)
         self._frames, self._is_far = received, is_far
@@ -131,7 +131,7 @@ class Peer(Sender):
     def admit(self) -> None:
         """Called from any thread once the client has identified itself; it may now send larger messages."""
         self._frames.limit = MESSAGE_BYTES_MAX
-        self._server.admit(self)
+        self._server.admit(self.connection)
 
     def _called(self, call: Any, size: int) -> None:
         if not isinstance(call, list) or len(call) < 2 or not isinstance(call[1], str):
@@ -153,7 +153,7 @@ class Peer(Sender):
                 self._sizes.append(size)
                 self._waiting_bytes += size
                 if self._waiting_bytes > WAITING_BYTES and not self.is_paused:
-                    self._server.wants_to_read(self, False)
+                    self._set_paused(True)
                 return
             self.quick.is_busy = True
             self._begin(call)
@@ -175,7 +175,7 @@ class Peer(Sender):
         call = self._waiting.popleft()
         self._waiting_bytes -= self._sizes.popleft()
         if self.is_paused and self._waiting_bytes <= WAITING_BYTES // 2:
-            self._server.wants_to_read(self, True)
+            self._set_paused(False)
         self._begin(call)
         return call
 

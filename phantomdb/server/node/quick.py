@@ -23,20 +23,18 @@ from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.wire.quick_answers import QuickAnswers
-    from phantomdb.server.node.calls import Calls
     from phantomdb.server.node.changes import Changes
-    from phantomdb.server.node.peer import Peer
+    from phantomdb.server.node.session_calls import SessionCalls
 
 Answer = tuple[Any, ...]
 _CONTROL = frozenset(("BEGIN", "COMMIT", "ROLLBACK"))
 
 
 class QuickCalls:
-    """The quick path of one connection."""
+    """The quick path of one connection. `peer` is only passed on with each begun commit, for `changes` to answer."""
 
-    def __init__(self, calls: Calls, peer: Peer, changes: Changes) -> None:
-        self._calls = calls
-        self._answers: QuickAnswers = peer.quick
+    def __init__(self, calls: SessionCalls, answers: QuickAnswers, changes: Changes, peer: object) -> None:
+        self._calls, self._answers = calls, answers
         self._changes = QuickChanges(calls.database.store.engine, self._answers, codec, peer, changes.begun, KV_PREFIX,
                                      RECEIPTS_PREFIX)
         self._session: Any = None                            # the Receipts that quick changes write to

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     import socket
 
-    from phantomdb.server.node.loop import NodeServer
+    from phantomdb.server.node.server_state import ServerState
 
 RECEIVED_BYTES = 1 << 16                 # at a time
 UNREAD_BYTES = 16 << 20                  # of answers; beyond it no call begins until the client has read half
@@ -18,12 +18,12 @@ UNSENT_BYTES_MAX = 1 << 30               # answers that a client may leave unrea
 class Sender:
     """Thread-safe."""
 
-    def __init__(self, server: NodeServer, connection: socket.socket) -> None:
+    def __init__(self, server: ServerState, connection: socket.socket) -> None:
         self._server, self.connection = server, connection
         self._mutex = threading.Lock()                       # guards what is below
         self._unsent = bytearray()
         self._is_gone = False
-        self.is_paused = False                               # reading is paused: NodeServer.wants_to_read()
+        self.is_paused = False                               # the loop does not read the connection
 
     @property
     def has_unsent(self) -> bool:
@@ -38,6 +38,11 @@ class Sender:
         if data:
             self.receive(data)
         return bool(data)
+
+    def _set_paused(self, is_paused: bool) -> None:
+        """Stop or resume reading. While it is paused, the client is held back."""
+        self.is_paused = is_paused
+        self._server.watch(self.connection, reads=not is_paused, writes=self.has_unsent)
 
     def send_bytes(self, data: bytes) -> None:
         with self._mutex:
@@ -59,7 +64,7 @@ class Sender:
             with contextlib.suppress(OSError):               # it is gone
                 self.connection.shutdown(2)
             return
-        self._server.wants_to_write(self, True)
+        self._server.watch(self.connection, reads=not self.is_paused, writes=True)
 
     def flush(self) -> None:
         with self._mutex:
@@ -67,4 +72,4 @@ class Sender:
             del self._unsent[:sent]
             if not self._unsent:
                 # Still under the mutex, or another thread could add data in between that would never be sent.
-                self._server.wants_to_write(self, False)
+                self._server.watch(self.connection, reads=not self.is_paused, writes=False)

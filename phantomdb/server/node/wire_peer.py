@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core.query.session import Session
     from phantomdb.frontends.document.wire.connection import DocumentConnection
-    from phantomdb.server.node.loop import NodeServer
+    from phantomdb.server.node.server_state import ServerState
 
 Document = dict[str, Any]
 WAITING_BYTES = 1 << 20                  # buffered from a client while its call runs
@@ -27,7 +27,7 @@ STRANGER_BYTES_MAX = 1 << 16             # of a message before the client has lo
 class WirePeer(Sender):
     """Methods are for the loop's thread unless they say otherwise."""
 
-    def __init__(self, server: NodeServer, connection: socket.socket, *, is_trusted: bool,
+    def __init__(self, server: ServerState, connection: socket.socket, *, is_trusted: bool,
                  is_far: bool = False) -> None:
         super().__init__(server, connection)
         self._is_trusted, self._is_far = is_trusted, is_far
@@ -91,7 +91,7 @@ class WirePeer(Sender):
                 raise LimitExceeded(f"a first message may have at most {STRANGER_BYTES_MAX} bytes")
             if self._is_busy:
                 if len(self._received) > WAITING_BYTES and not self.is_paused:
-                    self._server.wants_to_read(self, False)
+                    self._set_paused(True)
                 return
             self._is_busy = True
         self._server.pool.submit(self._work)
@@ -112,7 +112,7 @@ class WirePeer(Sender):
                     self._server.home.require()
                 if answer := protocol.receive(data):
                     self._unanswered = 0
-                    self._server.admit(self)
+                    self._server.admit(self.connection)
             except Exception:                # noqa: BLE001 - nothing more can be read, or the key was removed
                 self._hang_up()
                 return
@@ -130,7 +130,7 @@ class WirePeer(Sender):
             if data is not None:
                 self._received.clear()
                 if self.is_paused:
-                    self._server.wants_to_read(self, True)
+                    self._set_paused(False)
         if is_gone:
             self._end()
         return data

@@ -13,21 +13,21 @@ from phantomdb.client.link import CONNECT_TIMEOUT_S
 from phantomdb.server.node.sending import RECEIVED_BYTES, Sender
 
 if TYPE_CHECKING:
-    from phantomdb.server.node.loop import NodeServer
+    from phantomdb.server.node.server_state import ServerState
 
 
 class WireRelay(Sender):
     """`leader` is its host:port. A thread of the pool copies between the two connections until one of them ends."""
 
-    def __init__(self, server: NodeServer, connection: socket.socket, leader: str) -> None:
+    def __init__(self, server: ServerState, connection: socket.socket, leader: str) -> None:
         super().__init__(server, connection)
         self._address = leader
         self._leader: socket.socket | None = None            # guarded by the mutex
 
     def receive(self, data: bytes) -> None:
         """Receives only the client's first bytes, by which its protocol was recognised."""
-        self._server.wants_to_read(self, False)
-        self._server.admit(self)                             # the leader authenticates it
+        self._set_paused(True)
+        self._server.admit(self.connection)                  # the leader authenticates it
         self._server.pool.submit(self._copy, data)
 
     def read(self) -> bool:
