@@ -1,13 +1,13 @@
 """GET /metrics: figures for Prometheus, of the requests and of the store.
 
-Requests are counted as they come; all other figures are collected at each scrape.
+Requests are counted as they come (request_metrics.py); all other figures are collected at each scrape.
 """
 from __future__ import annotations
 
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from prometheus_client import CollectorRegistry, Counter, Histogram
+from prometheus_client import CollectorRegistry
 from prometheus_client.core import GaugeMetricFamily, Metric
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 from starlette.responses import Response
@@ -16,23 +16,6 @@ from phantomdb.server.operations import Call, HttpOperation
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service
-
-BOUNDS_S = (0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30)
-
-
-class Metrics:
-    """The request metrics of one server."""
-
-    def __init__(self) -> None:
-        self.registry = CollectorRegistry()
-        self._requests = Counter("phantomdb_requests", "Answers by route, method and status",
-                                 ("route", "method", "status"), registry=self.registry)
-        self._seconds = Histogram("phantomdb_request_seconds", "Time from a request's head to the end of its answer",
-                                  ("route",), registry=self.registry, buckets=BOUNDS_S)
-
-    def note(self, route: str, method: str, status: int, duration_s: float) -> None:
-        self._requests.labels(route, method, status).inc()
-        self._seconds.labels(route).observe(duration_s)
 
 
 class _Moment:

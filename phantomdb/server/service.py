@@ -31,8 +31,8 @@ from phantomdb.core.query.errors import StatementCancelled, StatementTimeout
 from phantomdb.server.callers import Caller, Callers
 from phantomdb.server.failures import Overloaded
 from phantomdb.server.keys import FILE_NAME, KeyRing
-from phantomdb.server.metrics import Metrics
-from phantomdb.server.transactions import Lease, Leases
+from phantomdb.server.leases import Lease, Leases
+from phantomdb.server.request_metrics import RequestMetrics
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
@@ -67,7 +67,7 @@ class Service:
         self.running = self.waiting = 0
         self.flows: set[Flow[Any]] = set()
         self.cursors: dict[str, Any] = {}                    # results read page by page, by token (pages.py)
-        self.metrics = Metrics()
+        self.metrics = RequestMetrics()
         self.is_closing = False
         self.home = home                                     # set if the server may join a cluster
 
