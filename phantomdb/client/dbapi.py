@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, cast
 from phantomdb.client.connection import Connections
 from phantomdb.client.servers import target_of
 from phantomdb.client.session import RemoteSession
-from phantomdb.dbapi import Connection
+from phantomdb.dbapi_connection import Connection
 from phantomdb.dbapi_errors import TRANSLATED, NotSupportedError, translated
 
 if TYPE_CHECKING:
