@@ -17,7 +17,7 @@ from sqlalchemy.pool import AsyncAdaptedQueuePool
 from sqlalchemy.util import await_only
 
 from phantomdb import dbapi
-from phantomdb.sqlalchemy import PhantomDialect, PhantomExecutionContext
+from phantomdb.sqlalchemy_base import BaseDialect, PhantomExecutionContext
 
 if TYPE_CHECKING:
     from sqlalchemy.engine import URL
@@ -211,8 +211,8 @@ class _ExecutionContext(PhantomExecutionContext):
         return self._dbapi_connection.cursor(is_streaming=True)
 
 
-class AsyncPhantomDialect(PhantomDialect):
-    """PhantomDialect over connections whose calls are awaited."""
+class AsyncPhantomDialect(BaseDialect):
+    """The dialect over connections whose calls are awaited."""
 
     is_async = True
     has_terminate = True
