@@ -25,7 +25,7 @@ import contextlib
 import os
 import sys
 
-EXIT_FAILED = 1
+from phantomdb.cli.exit_status import EXIT_FAILED, fail
 
 
 def main() -> None:
@@ -50,10 +50,3 @@ def main() -> None:
         sys.exit(EXIT_FAILED)
     except OSError as error:
         sys.exit(fail(str(error)))
-
-
-def fail(message: str) -> int:
-    """Says what went wrong in one line."""
-    from phantomdb.cli.drawing import shown
-    print("phantomdb: " + shown(" ".join(message.split())), file=sys.stderr)
-    return EXIT_FAILED

@@ -6,7 +6,7 @@ from typing import Annotated, Any
 
 import typer
 
-from phantomdb.cli import EXIT_FAILED
+from phantomdb.cli.exit_status import EXIT_FAILED
 
 nodes = typer.Typer(help="Look at a cluster's nodes, take one out, let another one lead.", no_args_is_help=True)
 Url = Annotated[str, typer.Argument(metavar="URL", help="Any node: phantomdb://[KEY@]HOST:PORT, or HOST:PORT.")]

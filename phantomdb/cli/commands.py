@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 from phantomdb.cli import catalog
 from phantomdb.cli.drawing import BOXED, FORMATS, PLAIN, Rows, shown, table
-from phantomdb.cli.shell import CommandError, Leave, Shell
+from phantomdb.cli.shell_state import CommandError, Leave, ShellState
 from phantomdb.cli.words import HELP
 
 if TYPE_CHECKING:
-    from phantomdb.cli.catalog import Description
+    from phantomdb.cli.catalog import Description, Query
 
 _COPY = re.compile(r"(?P<what>.*?)\s+(?P<direction>from|to)\s+(?P<path>'(?:[^']|'')*'|[^\s']\S*)(?P<rest>.*)",
                    re.IGNORECASE | re.DOTALL)
@@ -25,10 +25,10 @@ class Command(NamedTuple):
 
     argument: str
     help: str
-    run: Callable[[Shell, str], None]
+    run: Callable[[ShellState, str], None]
 
 
-def run_command(shell: Shell, line: str) -> None:
+def run_command(shell: ShellState, line: str) -> None:
     """Raises the command's errors, and CommandError for an unknown command."""
     name, _, rest = line.partition(" ")
     if name in _OF_DUMPS:
@@ -46,15 +46,15 @@ def run_command(shell: Shell, line: str) -> None:
 
 # -------------------------------------------------------------------- the catalog
 
-def _describe(shell: Shell, pattern: str) -> None:
+def _describe(shell: ShellState, pattern: str) -> None:
     if not pattern:
-        shell.show(catalog.relations(shell, "rvS", ""))
+        shell.show(catalog.relations(shell.query, "rvS", ""))
         return
-    for description in catalog.describe(shell, pattern):
+    for description in catalog.describe(shell.query, pattern):
         _show(shell, description)
 
 
-def _show(shell: Shell, description: Description) -> None:
+def _show(shell: ShellState, description: Description) -> None:
     if shell.format_name != "table":
         shell.show(description.columns)
         return
@@ -63,14 +63,14 @@ def _show(shell: Shell, description: Description) -> None:
     shell.write("\n".join([shown(description.title), drawn, *map(shown, parts)]))
 
 
-def _listing(rows: Callable[[Shell, str], Rows]) -> Callable[[Shell, str], None]:
-    return lambda shell, pattern: shell.show(rows(shell, pattern))
+def _listing(rows: Callable[[Query, str], Rows]) -> Callable[[ShellState, str], None]:
+    return lambda shell, pattern: shell.show(rows(shell.query, pattern))
 
 
 # -------------------------------------------------------------------- switches
 
-def _switch(name: str, label: str) -> Callable[[Shell, str], None]:
-    def run(shell: Shell, argument: str) -> None:
+def _switch(name: str, label: str) -> Callable[[ShellState, str], None]:
+    def run(shell: ShellState, argument: str) -> None:
         if argument.lower() not in ("", "on", "off"):
             raise CommandError(f"{label}: give on or off, or nothing to toggle it")
         value = not getattr(shell, name) if not argument else argument.lower() == "on"
@@ -79,7 +79,7 @@ def _switch(name: str, label: str) -> Callable[[Shell, str], None]:
     return run
 
 
-def _format(shell: Shell, argument: str) -> None:
+def _format(shell: ShellState, argument: str) -> None:
     if argument and argument not in FORMATS:
         raise CommandError(f"there is no format {argument}: use one of {', '.join(FORMATS)}")
     shell.format_name = argument or shell.format_name
@@ -89,7 +89,7 @@ def _format(shell: Shell, argument: str) -> None:
 
 # -------------------------------------------------------------------- statements and files
 
-def _explain(shell: Shell, argument: str) -> None:
+def _explain(shell: ShellState, argument: str) -> None:
     """Explains the argument, or else the unfinished statement, or else the last one."""
     word, _, rest = argument.partition(" ")
     is_measured = word.lower() == "analyze"
@@ -104,13 +104,13 @@ def _explain(shell: Shell, argument: str) -> None:
     shell.last = last
 
 
-def _include(shell: Shell, argument: str) -> None:
+def _include(shell: ShellState, argument: str) -> None:
     if not argument:
         raise CommandError("\\i takes the path of a file")
     shell.include(_unquoted(argument))
 
 
-def _output(shell: Shell, argument: str) -> None:
+def _output(shell: ShellState, argument: str) -> None:
     shell.redirect(_unquoted(argument))
 
 
@@ -118,7 +118,7 @@ def _unquoted(path: str) -> str:
     return path[1:-1].replace("''", "'") if len(path) > 1 and path[0] == path[-1] == "'" else path
 
 
-def _copy(shell: Shell, argument: str) -> None:
+def _copy(shell: ShellState, argument: str) -> None:
     """COPY, with ~ in the path, which needs no quotes. stdin and stdout are what they are in COPY."""
     from pathlib import Path
     start = _end_of_query(argument) if argument.startswith("(") else 0
@@ -144,13 +144,13 @@ def _end_of_query(text: str) -> int:
 
 # -------------------------------------------------------------------- help
 
-def _help(shell: Shell, _argument: str) -> None:
+def _help(shell: ShellState, _argument: str) -> None:
     width = max(len(f"{name} {command.argument}") for name, command in COMMANDS.items())
     shell.write("\n".join(["SQL ends with a semicolon. Commands:", *(
         f"  {f'{name} {command.argument}':{width}}  {command.help}" for name, command in COMMANDS.items())]))
 
 
-def _statement_help(shell: Shell, argument: str) -> None:
+def _statement_help(shell: ShellState, argument: str) -> None:
     topic = " ".join(argument.upper().split())
     texts = [text for name, text in HELP.items() if topic and name.startswith(topic)]
     if texts:
@@ -161,16 +161,16 @@ def _statement_help(shell: Shell, argument: str) -> None:
         shell.write("\\h NAME shows how to write one of these:\n  " + "\n  ".join(HELP))
 
 
-def _leave(_shell: Shell, _argument: str) -> NoReturn:
+def _leave(_shell: ShellState, _argument: str) -> NoReturn:
     raise Leave
 
 
 COMMANDS = {
     "\\d": Command("[NAME]", "tables, views and sequences; or one with columns, indexes, constraints", _describe),
     "\\dt": Command("[PATTERN]", "tables (* stands for any characters, ? for one)",
-                    _listing(lambda shell, pattern: catalog.relations(shell, "r", pattern))),
+                    _listing(lambda query, pattern: catalog.relations(query, "r", pattern))),
     "\\di": Command("[PATTERN]", "indexes", _listing(catalog.indexes)),
-    "\\dv": Command("[PATTERN]", "views", _listing(lambda shell, pattern: catalog.relations(shell, "v", pattern))),
+    "\\dv": Command("[PATTERN]", "views", _listing(lambda query, pattern: catalog.relations(query, "v", pattern))),
     "\\ds": Command("[PATTERN]", "sequences", _listing(catalog.sequences)),
     "\\df": Command("[PATTERN]", "functions", _listing(catalog.functions)),
     "\\dn": Command("[PATTERN]", "schemas", _listing(catalog.schemas)),

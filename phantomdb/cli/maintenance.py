@@ -8,7 +8,7 @@ from pathlib import Path
 import typer
 
 import phantomdb
-from phantomdb.cli import EXIT_FAILED, fail
+from phantomdb.cli.exit_status import EXIT_FAILED, fail
 from phantomdb.cli.output import (Facts, cell, console, folder_bytes, print_facts, print_json, print_table, progress,
                                   size)
 from phantomdb.core.errors import InvalidArgument, PhantomError

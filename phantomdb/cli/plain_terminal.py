@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from phantomdb.cli.statements import StatementScanner
 
 if TYPE_CHECKING:
-    from phantomdb.cli.shell import Shell
+    from phantomdb.cli.shell_state import ShellState
 
 HINT = "pip install 'phantomdb[cli]' brings completion, colours and a history that lasts."
 WORDS = {"help": "\\?", "quit": "\\q", "exit": "\\q"}         # only at the start of a statement
@@ -20,7 +20,7 @@ class PlainTerminal:
         with contextlib.suppress(ImportError):
             import readline  # noqa: F401 - input() edits with it
 
-    def read(self, shell: Shell) -> str | None:
+    def read(self, shell: ShellState) -> str | None:
         """The next input; None at its end (Ctrl-D). Raises KeyboardInterrupt."""
         lines: list[str] = []
         prompt = f"{shell.sql.session.name}{shell.state}> "
@@ -31,9 +31,6 @@ class PlainTerminal:
                     return text
         except EOFError:
             return None
-
-    def forget_names(self) -> None:
-        """Nothing to do: there is no completion."""
 
 
 def is_complete(text: str) -> bool:

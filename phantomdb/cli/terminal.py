@@ -25,7 +25,7 @@ from phantomdb.cli.words import HELP, KEYWORDS
 
 if TYPE_CHECKING:
     from phantomdb.cli.catalog import Names
-    from phantomdb.cli.shell import Shell
+    from phantomdb.cli.shell_state import ShellState
 
 _WORD = re.compile(r"\w*$")
 _QUALIFIED = re.compile(r"(\w+)\.(\w*)$")
@@ -55,18 +55,13 @@ class Terminal:
             lexer=PygmentsLexer(PostgresLexer), multiline=True, complete_while_typing=False,
             key_bindings=_bindings(), prompt_continuation=_continuation, enable_open_in_editor=True, **options)
 
-    def read(self, shell: Shell) -> str | None:
+    def read(self, shell: ShellState) -> str | None:
         """The next input; None at its end (Ctrl-D). Raises KeyboardInterrupt."""
-        if self.completer.names is None:
-            self.completer.load(shell)
+        self.completer.load(shell)
         try:
             return self.session.prompt(f"{shell.sql.session.name}{shell.state}> ")
         except EOFError:
             return None
-
-    def forget_names(self) -> None:
-        """The names are read again before the next prompt."""
-        self.completer.names = None
 
 
 def _continuation(width: int, _line: int, _wrapped: int) -> str:
@@ -98,9 +93,9 @@ class SqlCompleter(Completer):
         self.names: Names | None = None
         self._paths = PathCompleter(expanduser=True)
 
-    def load(self, shell: Shell) -> None:
+    def load(self, shell: ShellState) -> None:
         """Reads the names. Without them keywords are still completed."""
-        self.names = shell.names()
+        self.names = shell.cached_names()
 
     def get_completions(self, document: Document, complete_event: CompleteEvent) -> Iterator[Completion]:
         text = document.text_before_cursor

@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
 import phantomdb
-from phantomdb.cli import EXIT_FAILED, fail
 from phantomdb.cli.collections import export_documents, import_documents, is_collection
 from phantomdb.cli.drawing import shown
+from phantomdb.cli.exit_status import EXIT_FAILED, fail
 from phantomdb.cli.output import print_table, row_progress
 from phantomdb.cli.targets import opened
 from phantomdb.core._ext.dataclass import replace

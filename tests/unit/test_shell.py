@@ -23,10 +23,11 @@ from prompt_toolkit.output import DummyOutput
 
 import phantomdb
 from phantomdb import cli
-from phantomdb.cli import shell as shell_module
+from phantomdb.cli import shell_state
 from phantomdb.cli.drawing import BOXED, Rows, table
 from phantomdb.cli.failures import described, placed
-from phantomdb.cli.shell import Leave, Shell, converse, read_all
+from phantomdb.cli.shell import Shell, converse, read_all
+from phantomdb.cli.shell_state import Leave
 from phantomdb.cli.statements import StatementScanner
 from phantomdb.cli.plain_terminal import PlainTerminal, is_complete
 from phantomdb.cli.terminal import SqlCompleter, Terminal
@@ -375,7 +376,7 @@ class Keyboard:
 
     def __init__(self, db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, state: Path) -> None:
         monkeypatch.setenv("XDG_STATE_HOME", str(state))
-        monkeypatch.setattr(shell_module, "_is_long", lambda text: False)
+        monkeypatch.setattr(shell_state, "_is_long", lambda text: False)
         self.db, self.out, self.err = db, io.StringIO(), io.StringIO()
 
     def __call__(self, *typed: str | tuple[str, str]) -> str:
@@ -395,7 +396,7 @@ class Keyboard:
 
             typist = threading.Thread(target=type_all)
             typist.start()
-            assert converse(Shell(self.db, self.out, self.err, terminal=terminal)) == 0
+            assert converse(Shell(self.db, self.out, self.err, is_interactive=True), terminal) == 0
             typist.join()
         return self.out.getvalue()
 
@@ -471,11 +472,11 @@ def test_the_pager(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("PAGER", f"tee {paged}")
     out: Any = io.StringIO()
     monkeypatch.setattr(subprocess, "run", lambda *args, **given: paged.write_text(given["input"]))
-    shell_module.page("a\nb", out)
+    shell_state.page("a\nb", out)
     assert paged.read_text() == "a\nb\n" and out.getvalue() == ""
     monkeypatch.setenv("PAGER", "no-such-pager")
-    shell_module.page("a", out)
-    assert shell_module._is_long(f"a\n{'b' * 2000}") and not shell_module._is_long("b" * 2000)     # the greeting
+    shell_state.page("a", out)
+    assert shell_state._is_long(f"a\n{'b' * 2000}") and not shell_state._is_long("b" * 2000)     # the greeting
     assert out.getvalue() == "a\n"
 
 
@@ -502,7 +503,7 @@ def test_a_plain_prompt(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("builtins.input", lambda _prompt: next(typed))
     output = io.StringIO()
     with phantomdb.open(":memory:") as db:
-        assert converse(Shell(db, output, output, terminal=PlainTerminal())) == 0
+        assert converse(Shell(db, output, output, is_interactive=True), PlainTerminal()) == 0
     assert "42" in output.getvalue()
 
 

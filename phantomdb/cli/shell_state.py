@@ -1,0 +1,258 @@
+"""A shell's session, settings and output: what its backslash commands and its terminal work on.
+
+Each statement runs in a thread of its own, so that Ctrl-C reaches the main thread, which interrupts the session.
+"""
+from __future__ import annotations
+
+import contextlib
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from typing import IO, TYPE_CHECKING, Any, TextIO, TypeVar
+
+import phantomdb
+from phantomdb.cli.copying import Collected, standard_copy
+from phantomdb.cli.drawing import Rows, drawer, shown
+from phantomdb.cli.failures import described
+from phantomdb.cli.statements import StatementScanner
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.query.errors import FeatureNotSupported, UndefinedFunction
+
+if TYPE_CHECKING:
+    from phantomdb.cli.catalog import Names
+    from phantomdb.client.database import RemoteDatabase
+
+T = TypeVar("T")
+INTERRUPT_INTERVAL_S = 0.1               # between checks for Ctrl-C
+# These statements may change which names exist.
+_DEFINING = ("CREATE", "ALTER", "DROP", "SET", "ROLLBACK", "IMPORT")
+_RIGHTS = re.compile(r"\s*(?:--[^\n]*\n\s*)*(GRANT|REVOKE|ALTER\s+DEFAULT\s+PRIVILEGES)\b", re.IGNORECASE)
+# Server-side programs, which a PostgreSQL dump defines before the rows.
+_PROGRAMS = re.compile(r"\s*(?:--[^\n]*\n\s*)*((?:CREATE|ALTER)\s+(?:OR\s+REPLACE\s+)?(?:CONSTRAINT\s+|EVENT\s+)?"
+                       r"(?:FUNCTION|PROCEDURE|TRIGGER|AGGREGATE|RULE|POLICY))\b", re.IGNORECASE)
+
+
+class Leave(Exception):
+    """\\q"""
+
+
+class CommandError(PhantomError):
+    """A backslash command that cannot be done as it is written."""
+
+    code = "shell_command"
+
+
+class ShellState:
+    """The state of one shell. Results go to `output`, errors and notices to `errors`. COPY FROM STDIN reads `data`, or
+    if that is None, the lines that follow it."""
+
+    def __init__(self, db: phantomdb.Database | RemoteDatabase, output: TextIO, errors: TextIO, *,
+                 format_name: str = "table", is_interactive: bool = False, data: IO[bytes] | None = None) -> None:
+        self.db, self.errors, self.is_interactive, self.data = db, errors, is_interactive, data
+        self.sql = sql_session(db)
+        self.standard_output = self.output = output
+        self.format_name = format_name
+        self.is_timed = self.is_expanded = False
+        self.scanner = StatementScanner()
+        self.last = ""                                       # statement, for \explain
+        self.include_depth = 0
+        self.is_script = not is_interactive and data is None
+        self.collected: Collected | None = None              # while a COPY FROM STDIN gets its lines
+        self._names: Names | None = None                     # for cached_names()
+
+    def include(self, path: str) -> None:
+        """Run the lines of a file. Shell implements it, because they may have commands."""
+        raise NotImplementedError
+
+    # ---------------------------------------------------------------- statements
+
+    def begin(self, text: str) -> None:
+        """Execute the statement now, or once its COPY data has been read."""
+        if self.collected is not None:
+            self.forget_data()
+            raise CommandError("COPY FROM STDIN reads its data from the next lines; nothing may follow it")
+        copy = standard_copy(text) if self.data is None else None
+        if copy is not None and copy.is_read:
+            self.collected = Collected(text)
+        else:
+            self.execute(text)
+
+    def forget_data(self) -> None:
+        if self.collected is not None:
+            self.collected.file.close()
+        self.collected = None
+
+    def end_data(self) -> None:
+        collected, self.collected = self.collected, None
+        assert collected is not None
+        with collected.file as file:
+            file.seek(0)
+            self.execute(collected.text, file)
+
+    def execute(self, text: str, data: IO[bytes] | None = None) -> None:
+        """Runs a statement and shows its result. `data` is what COPY FROM STDIN reads. A PhantomError is shown and then
+        raised."""
+        self.last = text
+        if self.is_script and (rights := _RIGHTS.match(text)):           # PostgreSQL's dumps always have them
+            self.complain(f"NOTICE:  {rights[1].upper()} has no effect here: permissions come from the roles of keys")
+            return
+        copy = standard_copy(text)
+        files: list[Any] = []
+        if copy is not None:
+            self.output.flush()
+            files = [data or self.data if copy.is_read else getattr(self.output, "buffer", None)]
+        started = time.perf_counter()
+        try:
+            tag, result, count, notices = self.run(lambda: self._executed(copy.text if copy else text, files))
+        except PhantomError as error:
+            if self.is_script and not self.sql.session.is_failed and (
+                    isinstance(error, FeatureNotSupported | UndefinedFunction)) and (match := _PROGRAMS.match(text)):
+                self.complain(f"WARNING:  {' '.join(match[1].upper().split())} is skipped: {error}")
+                return
+            names = self.names() if isinstance(error, UndefinedFunction) else None
+            self.complain(described(error, text, names.functions if names else ()))
+            error.is_described = True                        # type: ignore[attr-defined]
+            raise
+        finally:
+            elapsed_ms = (time.perf_counter() - started) * 1000
+        for notice in notices:
+            self.complain(f"NOTICE:  {notice}")
+        if result is not None:
+            self.show(result)
+        elif self.format_name == "table" and tag and (copy is None or copy.is_read):
+            self.write(f"{tag} {count}" if count >= 0 else tag)
+        if self.is_timed:
+            self.write(f"Time: {elapsed_ms:,.3f} ms")
+        if self._names is not None and text.lstrip()[:8].upper().startswith(_DEFINING):
+            self._names = None
+
+    def _executed(self, text: str, parameters: Sequence[Any]) -> tuple[str, Rows | None, int, list[str]]:
+        result = self.sql.execute(text, parameters)
+        rows = Rows(result.names, result.types, result.fetchall()) if result.has_rows else None
+        return result.tag, rows, result.row_count, list(self.sql.notices)
+
+    def query(self, text: str, parameters: Sequence[Any] = ()) -> Rows:
+        """Rows for the shell's own use. In a failed transaction it uses another session."""
+        sql = self.sql
+        if sql.session.is_failed:
+            sql = sql_session(self.db)
+        result = self.run(lambda: sql.execute(text, parameters))
+        return Rows(result.names, result.types, result.fetchall())
+
+    def run(self, function: Callable[[], T]) -> T:
+        """Calls the function in a thread; Ctrl-C meanwhile interrupts the statement."""
+        values: list[T] = []
+        failures: list[BaseException] = []
+        ended = threading.Event()
+
+        def work() -> None:
+            try:
+                values.append(function())
+            except BaseException as error:   # noqa: BLE001 - raised below
+                failures.append(error)
+            ended.set()
+
+        with _interrupts() as pressed:
+            threading.Thread(target=work, name="phantomdb-shell-statement", daemon=True).start()
+            while not ended.wait(INTERRUPT_INTERVAL_S):
+                if pressed.is_set():                         # repeatedly, as the statement may not have begun
+                    self.sql.session.interrupt()
+        if failures:
+            raise failures[0]
+        return values[0]
+
+    def names(self) -> Names | None:
+        """The names of tables, columns and functions, for completion and hints; None if they cannot be read now."""
+        from phantomdb.cli.catalog import names
+        with contextlib.suppress(PhantomError):
+            return names(self.query)
+        return None
+
+    def cached_names(self) -> Names | None:
+        """names(), read again only after a statement that may have changed them."""
+        if self._names is None:
+            self._names = self.names()
+        return self._names
+
+    # ---------------------------------------------------------------- output
+
+    def show(self, result: Rows) -> None:
+        draw = drawer(self.format_name, is_boxed=self.is_on_terminal, is_expanded=self.is_expanded)
+        text = draw(result)
+        self.write(shown(text) if self.format_name == "csv" and self.output.isatty() else text)
+
+    @property
+    def is_on_terminal(self) -> bool:
+        return self.is_interactive and self.output is self.standard_output
+
+    def write(self, text: str) -> None:
+        """Write text, through the pager if it does not fit the terminal."""
+        if self.is_on_terminal and _is_long(text):
+            page(text, self.output)
+        else:
+            self.output.write(text + "\n")
+            self.output.flush()
+
+    def complain(self, text: str) -> None:
+        self.output.flush()
+        self.errors.write(shown(text) + "\n")
+        self.errors.flush()
+
+    def redirect(self, path: str) -> None:
+        """\\o: results go to a file; "": to standard output again."""
+        if self.output is not self.standard_output:
+            self.output.close()
+        self.output = self.standard_output
+        if path:
+            self.output = open(Path(path).expanduser(), "w", encoding="utf-8")  # noqa: SIM115 - closed by the next one
+
+    @property
+    def state(self) -> str:
+        """For the prompt: "" outside of a transaction, "*" in one, "!" in one that failed."""
+        session = self.sql.session
+        return "!" if session.is_failed else "*" if session.in_transaction else ""
+
+
+@contextlib.contextmanager
+def _interrupts() -> Iterator[threading.Event]:
+    """Ctrl-C sets the event and raises nothing."""
+    pressed = threading.Event()
+    if threading.current_thread() is not threading.main_thread():        # only that one gets signals
+        yield pressed
+        return
+    before = signal.signal(signal.SIGINT, lambda _number, _frame: pressed.set())
+    try:
+        yield pressed
+    finally:
+        signal.signal(signal.SIGINT, before or signal.SIG_DFL)
+
+
+def _is_long(text: str) -> bool:
+    size = shutil.get_terminal_size()
+    lines = text.split("\n")
+    return len(lines) + 2 > size.lines or (len(lines) > 1 and max(map(len, lines)) > size.columns)
+
+
+def page(text: str, output: TextIO) -> None:
+    """Through $PAGER, or `less` without folded lines; straight out where there is none."""
+    import os
+    command = shlex.split(os.environ.get("PAGER", "")) or ["less", "-SRFX"]
+    if shutil.which(command[0]) is None:
+        output.write(text + "\n")
+        return
+    with contextlib.suppress(KeyboardInterrupt, BrokenPipeError):
+        subprocess.run(command, input=text + "\n", text=True, check=False, env=os.environ | {"LESSCHARSET": "utf-8"})
+
+
+def sql_session(db: phantomdb.Database | RemoteDatabase) -> Any:
+    if isinstance(db, phantomdb.Database):
+        from phantomdb.core.frontends import frontend
+        return frontend("sql").session(db.session())
+    from phantomdb.client.session import RemoteSession
+    return RemoteSession(db._connections, "serializable")
