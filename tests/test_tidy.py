@@ -216,10 +216,9 @@ def test_exception_clauses_accepts(code: str) -> None:
     assert not list(exception_clauses(Path("a.pyx"), code))
 
 
-def test_core_has_no_circle_of_imports() -> None:
+def test_there_is_no_circle_of_imports() -> None:
     """Imports inside functions and for types count, too: a CycleError names the modules."""
     graph = grimp.build_graph("phantomdb", cache_dir=None)
-    imports = {module: graph.find_modules_directly_imported_by(module)
-               for module in graph.modules if module.startswith("phantomdb.core.")}
+    imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
     assert "phantomdb.core.query.engine" in imports["phantomdb.core.query.session_state"]        # for types
     TopologicalSorter(imports).prepare()

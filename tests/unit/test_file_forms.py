@@ -327,7 +327,7 @@ def test_load_and_copy(tmp_path: Path) -> None:
         assert db.sql("SELECT * FROM sale").fetchall() == rows
         assert db.sql("COPY sale FROM ? (FORMAT auto, DATES dmy)", [str(path)]).row_count == 2
         path.write_text("day,price\n01/02/2024,1.5\n", encoding="utf-8")
-        with pytest.raises(AmbiguousFile, match="say dates='dmy' or dates='mdy'"):
+        with pytest.raises(AmbiguousFile, match="use dates='dmy' or dates='mdy'"):
             db.load("sale", path)
         with pytest.raises(AmbiguousFile, match="say DATES 'dmy' or DATES 'mdy'"):
             db.sql("COPY sale FROM ? (FORMAT auto)", [str(path)])

@@ -33,7 +33,7 @@ def test_a_new_table(client: Client) -> None:
 
 def test_a_table_that_is_there(client: Client) -> None:
     data = b"id,day\n1,01/02/2024\n"
-    assert "say dates=dmy or dates=mdy" in load(client, data, 422, table="there", mode="append")["error"]["message"]
+    assert "use dates=dmy or dates=mdy" in load(client, data, 422, table="there", mode="append")["error"]["message"]
     assert load(client, data, table="there", mode="append", dates="dmy")["rows"] == 1
     assert client.rows("SELECT day FROM there") == [["2024-02-01"]]
 
