@@ -33,17 +33,15 @@ STATEMENT = {
     "core._ext.rows": "row_collectors row_expressions row_operators row_reader writes",
     "core._ext.text": "sql_text",
     "core._ext.values": "document field_path key_tuple key_values objects record scalars",
-    "core.catalog": "catalog codec constraints definition dependencies maps names objects sequences storage work",
+    "core.catalog": "catalog codec maps objects sequences storage",
     "core.query": """
         builder cancellation context engine errors execution fast functions live plan planning query_executor result
-        rows session session_routines session_services session_state values vector""",
+        rows session session_routines session_services session_state values""",
     "core.query.fast": "plans prepared queries statements",
-    "core.query.functions": "fields forms index numbers numbers_special numeric_scales quoting registry system zones",
+    "core.query.functions": "index registry",
     "core.query.planning": "facts optimizer rewrite",
     "core.query.rows": "common evaluate executor parts",
-    "core.query.values": """
-        arrays casts coercion field_values intervals json moments numbers ordering parameters time_zones""",
-    "core.query.vector": "casts",
+    "core.query.values": "coercion dynamic_types numbers ordering parameters time_zones",
     "core.tables": "collections fields layout_cache rows subscription temporary",
 }
 

@@ -23,7 +23,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
-from phantomdb.core.query.values.casts import type_of
+from phantomdb.core.query.values.dynamic_types import type_of
 from phantomdb.core.values import (
     ANY, BIGINT, BOOL, BYTES, DOUBLE, JSON, JSON_NULL, NUMERIC, TEXT, TIMESTAMPTZ, Kind, Type, array,
 )

@@ -25,7 +25,8 @@ from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Index, IndexState, Table
 from phantomdb.core.query.engine import QueryEngine
 from phantomdb.core.query.errors import QueryError
-from phantomdb.core.query.values.casts import caster, type_of
+from phantomdb.core.query.values.casts import caster
+from phantomdb.core.query.values.dynamic_types import type_of
 from phantomdb.core.query.values.coercion import Context, can_cast
 from phantomdb.core.tables.collections import is_exact_in_keys
 from phantomdb.core.tables.documents import tree_in

@@ -4,7 +4,7 @@
 """
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.query import plan
@@ -209,3 +209,8 @@ def bind_is_json(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     if body.get("unique_keys"):
         raise FeatureNotSupported("IS JSON WITH UNIQUE KEYS", position=body.get("location"))
     return binder.builder.call(_JSON_KINDS[body["item_type"]], [binder.bind(body["expr"])], body.get("location"))
+
+
+CALLS: dict[str, Callable[[BaseExpressionBinder, Node], plan.Expression]] = {
+    "FuncCall": bind_call, "CoalesceExpr": bind_coalesce, "MinMaxExpr": bind_greatest, "GroupingFunc": bind_grouping,
+    "SQLValueFunction": bind_value_function, "JsonIsPredicate": bind_is_json}

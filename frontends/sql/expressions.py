@@ -17,7 +17,6 @@ from phantomdb.core.query.planning.rewrite import transform
 from phantomdb.core.query.values.coercion import without_parameters
 from phantomdb.core.query.values.numbers import read_numeric
 from phantomdb.core.values import ANY, BIGINT, BIT, BOOL, INT, JSON, TEXT, Kind, array
-from phantomdb.frontends.sql import calls
 from phantomdb.frontends.sql.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.datatypes import NAMED_OBJECTS, domain_of, modifiers_of, name_of_type, type_of
 from phantomdb.frontends.sql.intervals import with_fields
@@ -43,6 +42,9 @@ class ExpressionBinder(BaseExpressionBinder):
         kind, body = part(node)
         method = _METHODS.get(kind)
         try:
+            if method is None:                               # a statement without calls does not load their code
+                from phantomdb.frontends.sql.calls import CALLS
+                method = CALLS.get(kind)
             if method is None:
                 raise FeatureNotSupported(f"{_UNSUPPORTED.get(kind, kind)} is not supported")
             return method(self, body)
@@ -381,9 +383,7 @@ _METHODS: dict[str, _Method] = {
     "CollateClause": ExpressionBinder._collate, "TypeCast": ExpressionBinder._cast,
     "A_ArrayExpr": ExpressionBinder._array, "CaseExpr": ExpressionBinder._case,
     "A_Indirection": ExpressionBinder._indirection, "SubLink": ExpressionBinder._subquery,
-    "FuncCall": calls.bind_call, "CoalesceExpr": calls.bind_coalesce, "MinMaxExpr": calls.bind_greatest,
-    "SQLValueFunction": calls.bind_value_function, "GroupingFunc": calls.bind_grouping,
-    "JsonIsPredicate": calls.bind_is_json, "RowExpr": ExpressionBinder._row}
+    "RowExpr": ExpressionBinder._row}
 _UNSUPPORTED = {
     "CurrentOfExpr": "WHERE CURRENT OF", "XmlExpr": "XML",
     "MergeSupportFunc": "merge_action()"}

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.query.context import POSTGRESQL_VERSION
-from phantomdb.core.query.values.intervals import read_interval
 from phantomdb.core.query.errors import (
     FeatureNotSupported, InvalidParameterValue, InvalidTransactionState, SyntaxFailure, UndefinedObject,
 )
@@ -410,6 +409,7 @@ def begin(session: Session, modes: list[Node]) -> None:
 def _written_value(name: str, nodes: list[Node]) -> str:
     if "TypeCast" in nodes[0]:                               # TIME ZONE INTERVAL '-02:30' HOUR TO MINUTE
         from phantomdb.core.query.functions.zones import zone_of_interval
+        from phantomdb.core.query.values.intervals import read_interval
         ahead = zone_of_interval(read_interval(text_of_constant(nodes[0]["TypeCast"]["arg"]))).utcoffset(None)
         return name_of_offset(ahead or timedelta())
     from phantomdb.core.query.functions.quoting import quote_ident

@@ -31,7 +31,8 @@ from phantomdb.core.query.functions.registry import (
     Volatility,
     register,
 )
-from phantomdb.core.query.values.casts import type_of, writer
+from phantomdb.core.query.values.casts import writer
+from phantomdb.core.query.values.dynamic_types import type_of
 from phantomdb.core.query.values.json import read_json
 from phantomdb.core.query.values.moments import write_timestamptz
 from phantomdb.core.query.values.numbers import write_float

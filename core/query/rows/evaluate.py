@@ -28,8 +28,7 @@ from phantomdb.core.query.plan import (
     Call, Case, Cast, Column, Expression, Field, Literal, Parameter, Subquery, SubqueryKind,
 )
 from phantomdb.core.query.planning.rewrite import chain
-from phantomdb.core.query.values import casts, coercion
-from phantomdb.core.query.values.field_values import field_reader
+from phantomdb.core.query.values import coercion
 from phantomdb.core.query.values.ordering import is_plain, sort_key
 from phantomdb.core.values import Kind, Type, Value
 
@@ -101,6 +100,7 @@ class _Compiler:
             case Case():
                 return self.case(expression, depth + 1)
             case Field():
+                from phantomdb.core.query.values.field_values import field_reader
                 read = field_reader(expression.path, expression.type, expression.reading)
                 return FunctionValue(read, [self.compile(expression.document, depth + 1)], True)
             case Subquery():
@@ -162,8 +162,9 @@ class _Compiler:
         return _folded(compiled) if all(map(_is_constant, arguments)) else compiled
 
     def cast(self, cast: Cast, depth: int) -> RowExpression:
+        from phantomdb.core.query.values.casts import caster     # it loads the code of every type
         argument = self.compile(cast.argument, depth)
-        function = casts.caster(cast.argument.type, cast.type, cast.is_explicit)
+        function = caster(cast.argument.type, cast.type, cast.is_explicit)
         compiled = FunctionValue(function, [argument], True)
         is_immutable = is_immutable_cast(cast.argument.type, cast.type)
         return self.computed_once(compiled, [argument]) if is_immutable else compiled

@@ -16,7 +16,8 @@ from uuid import UUID
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.query.values.json import read_json, write_json
-from phantomdb.core.query.values.casts import caster, type_of
+from phantomdb.core.query.values.casts import caster
+from phantomdb.core.query.values.dynamic_types import type_of
 from phantomdb.core.query.errors import DatatypeMismatch, FeatureNotSupported, QueryError
 from phantomdb.core.query.values.coercion import Context, can_cast
 from phantomdb.core.query.vector.values import arrow_type, to_python

@@ -26,22 +26,14 @@ from phantomdb.core.query.errors import (
 )
 from phantomdb.core.query.values import intervals, moments, numbers
 from phantomdb.core.query.values.arrays import read_array, write_array
+from phantomdb.core.query.values.dynamic_types import DOCUMENT_TYPES, type_of
 from phantomdb.core.query.values.json import read_json, text_of_json_string, write_json
 from phantomdb.core.values import (
-    DATE,
-    JSON,
-    NUMERIC,
     TEXT,
-    TIMESTAMP,
-    TIMESTAMPTZ,
-    TYPES_BY_CLASS,
-    UUID_TYPE,
     Enumeration,
     Interval,
-    JsonNull,
     Kind,
     Type,
-    is_uuid,
 )
 
 if TYPE_CHECKING:
@@ -107,30 +99,6 @@ def _optional(convert: Caster) -> Caster:
     if convert is _same:
         return convert
     return lambda value: None if value is None else convert(value)
-
-
-def type_of(value: Any) -> Type:
-    """The type of a value in a flexible table, which no column declares."""
-    if isinstance(value, int) and not isinstance(value, bool) and not -2**63 <= value < 2**63:
-        return NUMERIC
-    if isinstance(value, datetime.datetime):
-        return TIMESTAMP if value.tzinfo is None else TIMESTAMPTZ
-    if isinstance(value, datetime.date):
-        return DATE
-    type_ = _TYPES.get(type(value)) or _DOCUMENT_TYPES.get(type(value).__name__)
-    if type_ is None and is_uuid(value):
-        return UUID_TYPE
-    if type_ is None:
-        raise CannotCoerce(f"a {type(value).__name__} cannot be stored in a database")
-    return type_
-
-
-_TYPES: dict[type, Type] = {**TYPES_BY_CLASS, dict: JSON, list: JSON, JsonNull: JSON}
-
-# Classes of the document frontend, which core knows by name alone. They can only be converted to text.
-_DOCUMENT_TYPES = {"ObjectId": Type(Kind.OBJECT_ID), "Regex": Type(Kind.REGEX), "MinKey": Type(Kind.MIN_KEY),
-                   "MaxKey": Type(Kind.MAX_KEY), "Timestamp": Type(Kind.BSON_TIMESTAMP), "Binary": Type(Kind.BINARY),
-                   "Code": Type(Kind.CODE)}
 
 
 # -------------------------------------------------------------------- text
@@ -249,7 +217,7 @@ _WRITERS: dict[Kind, Callable[[Type], Callable[[Any], str]]] = {
     Kind.ARRAY: lambda source: lambda value: write_array(value, source, writer),
     Kind.ANY: lambda _: lambda value: to_text(value, type_of(value)),
     Kind.NULL: lambda _: _same,
-    **dict.fromkeys((type_.kind for type_ in _DOCUMENT_TYPES.values()), lambda _: text_of_json_string),
+    **dict.fromkeys((type_.kind for type_ in DOCUMENT_TYPES.values()), lambda _: text_of_json_string),
 }
 
 
