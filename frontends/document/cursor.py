@@ -94,7 +94,7 @@ class Cursor:
         self._limit = abs(_count("limit", limit, -1 << 31))
         self._hint, self._max_time_ms = hint, None if max_time_ms is None else _milliseconds(max_time_ms)
         self._arguments: dict[str, Any] = {"filter": filter, "projection": projection, "let": let, "session": session}
-        self._collation = collation_of(collation)
+        self._collation = None if collation is None else collation_of(collation)
         self._documents: Iterator[Document] | None = None
         self._is_closed = False
 

@@ -58,7 +58,7 @@ class PreparedQuery:
             if self._forced is None:
                 self._forced = executor.prepare(self.query, self.catalog, self._engine, is_forced=True)
             return self._forced
-        if not self._is_planned or (self._plan is not None and self._plan.is_stale(self._engine)):
+        if not self._is_planned or (self._plan is not None and self._plan.is_stale()):
             self._plan = executor.prepare(self.query, self.catalog, self._engine)
             self._is_planned = True
             self._passed = self._to_pass = 0
@@ -68,7 +68,7 @@ class PreparedQuery:
              version: bytes | None = None, check: Callable[[], object] | None = None) -> Any:
         """The result of RowPlan.run(); None: the vector executor must run it, or it needs `rows`, which are missing."""
         row_plan = self._plan
-        if row_plan is None or row_plan.is_stale(self._engine):
+        if row_plan is None or row_plan.is_stale():
             row_plan = self.row_plan()
         if row_plan is None or (row_plan.needs_rows and rows is None):
             return None

@@ -56,6 +56,7 @@ class RowPlan:
         self._idle: list[tuple[RowProgram, EvaluationContext]] = [self._program()]
         self.estimated_rows, self.cost = root.rows, root.cost
         self._limits = [(table, known.changed_limit) for table, known in preparer.known.items()]
+        self._changed = preparer.engine.figures.changed if self._limits else {}          # rows, by table
         self.read_limit = read_limit
 
     def _program(self) -> tuple[RowProgram, EvaluationContext]:
@@ -71,10 +72,10 @@ class RowPlan:
         """The tree for EXPLAIN, with the operators of the program created last."""
         return self._root.summary()
 
-    def is_stale(self, engine: QueryEngine) -> bool:
+    def is_stale(self) -> bool:
         """Whether its tables have changed so much that another plan may be better."""
         for table, limit in self._limits:                    # noqa: SIM110  (asked before each run)
-            if engine.figures.changed.get(table, 0) > limit:
+            if self._changed.get(table, 0) > limit:
                 return True
         return False
 
