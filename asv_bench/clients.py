@@ -5,7 +5,7 @@
 
 The database of that address gets a table `bench_item`, which goes at the end. Each client is a process. Both are
 connected by Unix sockets. Besides the best rate of all rounds there is the least processor time of a call, for its
-client and the server together: that hangs less on what else the machine does.
+client and the server together: that depends less on what else the machine does.
 """
 from __future__ import annotations
 

@@ -5,7 +5,7 @@
 Clients are one process for either: each has a request on its way, waits for the answer and sends the next. Ours have
 a connection and a session each, whose writes take effect once; etcd's are asv_bench/etcd_load.go, which says how it is
 built. Besides the median rate of all rounds there is the processor time of a request, of three nodes and the clients
-together: that hangs less on what else the machine does.
+together: that depends less on what else the machine does.
 """
 from __future__ import annotations
 
