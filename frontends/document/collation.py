@@ -63,11 +63,11 @@ class Collation:
         self._keys: dict[str, str] = {}
 
     def _learn(self, texts: Iterable[str]) -> None:
+        if len(self._keys) > TEXTS_MAX:                      # first: afterwards each of `texts` must have its key
+            self._keys.clear()
         new = [text for text in set(texts) if text not in self._keys]
         if not new:
             return
-        if len(self._keys) + len(new) > TEXTS_MAX:
-            self._keys.clear()
         shown = [_DIGITS.sub(lambda digits: f"{len(digits[1]):04}{digits[1]}", text) for text in new] if (
             self._has_numbers) else new
         with _connection().cursor() as cursor:
@@ -108,22 +108,25 @@ class Collation:
             return
         key, fields = compile_sort_key(sort), {path.partition(".")[0] for path, _ in sort}
         yield from documents.sorted(
-            matching, lambda match: key(self.with_keys(_part(match.document, fields))), limit)
+            (match for match, _ in self._with_parts(matching, fields)),
+            lambda match: key(self.with_keys(_part(match.document, fields))), limit)
+
+    def _with_parts(self, matches: Iterator[Match], fields: set[str]) -> Iterator[tuple[Match, Any]]:
+        """Each match with these fields of its document, in which keys replace texts. ICU is asked once a batch."""
+        while batch := list(itertools.islice(matches, BATCH)):
+            yield from zip(batch, self.with_keys([_part(match.document, fields) for match in batch]), strict=True)
 
     def _matching(self, matches: Iterator[Match], filter_: dict[str, Any]) -> Iterator[Match]:
         test, fields = compile_filter(self.with_keys(filter_)), set(_fields(filter_))
-        while batch := list(itertools.islice(matches, BATCH)):
-            parts = [_part(match.document, fields) for match in batch]
-            self._learn(_texts(parts))
-            for match, part in zip(batch, parts, strict=True):
-                position = test.position(self._replaced(part))
-                if position is not None:
-                    match.position = position
-                    yield match
+        for match, part in self._with_parts(matches, fields):
+            position = test.position(part)
+            if position is not None:
+                match.position = position
+                yield match
 
 
 def find_matches(documents: Documents, source: Mapping[str, Any] | None, filter_: Filter, collation: Collation | None,
-             sort: Sort = (), limit: int = 0, hint: Any = None) -> Iterator[Match]:
+                 sort: Sort = (), limit: int = 0, hint: Any = None) -> Iterator[Match]:
     """Documents.find(); `source`: what `filter_` was compiled from."""
     if collation is None:
         return documents.find(filter_, sort, limit, hint)

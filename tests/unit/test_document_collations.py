@@ -111,3 +111,15 @@ def test_what_is_not_there_is_an_error(people: Any, call: Any) -> None:
 def test_what_is_wrong(people: Any, options: dict[str, Any]) -> None:
     with pytest.raises(BadValue):
         people.find({"name": "a"}, collation=options).to_list()
+
+
+@pytest.mark.parametrize("texts_max", [0, 3, 5])
+def test_more_texts_than_are_remembered(people: Any, monkeypatch: pytest.MonkeyPatch, texts_max: int) -> None:
+    def names() -> list[str]:
+        cursor = people.find({"name": {"$in": ["ada", "bob"]}}, collation=ACCENTS).sort("name")
+        return sorted(person["name"] for person in cursor)
+
+    expected = names()
+    monkeypatch.setattr(collation, "TEXTS_MAX", texts_max)
+    monkeypatch.setattr(collation, "BATCH", 4)
+    assert names() == expected == ["ADA", "Ada", "Bob", "ada", "bob"]
