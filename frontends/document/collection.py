@@ -195,7 +195,7 @@ class Collection:
             except LimitExceeded:
                 if core.rows is not None:
                     raise
-                parts.aggregate(self._runner, pipeline, let, hint, self._replace_collection)
+                parts.aggregate(self._runner, pipeline, let, hint, maxTimeMS, self._replace_collection)
             return CommandCursor(())
 
         def explain() -> Document:

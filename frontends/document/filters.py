@@ -7,7 +7,6 @@ not have ($where, $text, the geographic ones) raise CommandNotSupported. """
 from __future__ import annotations
 
 import datetime
-import math
 import re
 from collections.abc import Callable, Iterable, Mapping
 from functools import cached_property
@@ -23,7 +22,7 @@ from phantomdb.frontends.document import values
 from phantomdb.frontends.document.conjuncts import Conjunct, FilterTerms, has_operators, is_regex, option_flags
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, of_some_depth
 from phantomdb.frontends.document.expression_base import CHECK, is_true
-from phantomdb.frontends.document.operands import compile_pattern, type_mask, whole
+from phantomdb.frontends.document.operands import compile_pattern, type_mask, truncated, whole
 from phantomdb.frontends.document.values import Document, Regex
 
 Tree = tuple[Any, ...]
@@ -250,7 +249,7 @@ class _Reader:
             raise BadValue("malformed mod, needs to be an array ($mod)")
         if len(value) != 2:
             raise BadValue(f"malformed mod, {'not enough' if len(value) < 2 else 'too many'} elements ($mod)")
-        divisor, remainder = (_truncated(item) for item in value)
+        divisor, remainder = (truncated(item) for item in value)
         if divisor is None or remainder is None:
             raise BadValue("malformed mod, divisor and remainder must be numbers of at most 64 bits ($mod)")
         if divisor == 0:
@@ -330,17 +329,6 @@ class _Reader:
                 raise BadValue(f"{name} takes an array, a number, or a BinData; the number whole and not negative")
             positions = [bit for bit in range(64) if mask >> bit & 1]
         return ("bits", path, how, tuple(positions))
-
-
-def _truncated(value: Any) -> int | None:
-    if not values.is_number(value):
-        return None
-    number = values.number_of(value)
-    if isinstance(number, float) and not math.isfinite(number):
-        return None
-    if not isinstance(number, int | float) and not number.is_finite():
-        return None
-    return int(number) if -1 << 63 <= int(number) < 1 << 63 else None
 
 
 _Method = Callable[[_Reader, Path, Any, int], Tree]

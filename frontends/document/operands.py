@@ -11,8 +11,8 @@ from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, InvalidRegex
 
 
-def whole(value: Any) -> int | None:
-    """A whole number within 64 bits as an int; None: the value is something else."""
+def truncated(value: Any) -> int | None:
+    """A number without its fraction; None: the value is not a finite number, or needs more than 64 bits."""
     if not values.is_number(value):
         return None
     number = values.number_of(value)
@@ -21,7 +21,13 @@ def whole(value: Any) -> int | None:
     if not isinstance(number, int | float) and not number.is_finite():
         return None
     integer = int(number)
-    return integer if integer == number and -1 << 63 <= integer < 1 << 63 else None
+    return integer if -1 << 63 <= integer < 1 << 63 else None
+
+
+def whole(value: Any) -> int | None:
+    """A whole number within 64 bits as an int; None: the value is something else."""
+    integer = truncated(value)
+    return integer if integer is not None and integer == values.number_of(value) else None
 
 
 # -------------------------------------------------------------------- regular expressions

@@ -79,11 +79,12 @@ def change_many(runner: CollectionRunner, operation: Update | Delete) -> Outcome
 
 
 def aggregate(runner: CollectionRunner, pipeline: Pipeline, let: Mapping[str, Any] | None, hint: Any,
-              replace: Callable[[str, Sequence[Document]], None]) -> None:
-    """A pipeline that ends with $out or $merge. `replace`: writes the result of $out to the collection of a name."""
+              max_time_ms: int | None, replace: Callable[[str, Sequence[Document]], None]) -> None:
+    """A pipeline that ends with $out or $merge. `replace`: writes the result of $out to the collection of a name.
+    `max_time_ms` limits computing the result; once parts of it are written, the rest follows."""
     session, (verb, argument) = runner.session(None), next(iter(pipeline[-1].items()))
     with runner.read_tables() as rows:
-        documents = list(Aggregation(session, runner.name, pipeline[:-1], let).run(rows, hint))
+        documents = list(Aggregation(session, runner.name, pipeline[:-1], let, max_time_ms).run(rows, hint))
     if verb == "$out":
         replace(argument if isinstance(argument, str) else argument["coll"], documents)
         return
