@@ -329,7 +329,7 @@ def test_load_and_copy(tmp_path: Path) -> None:
         path.write_text("day,price\n01/02/2024,1.5\n", encoding="utf-8")
         with pytest.raises(AmbiguousFile, match="use dates='dmy' or dates='mdy'"):
             db.load("sale", path)
-        with pytest.raises(AmbiguousFile, match="say DATES 'dmy' or DATES 'mdy'"):
+        with pytest.raises(AmbiguousFile, match="use DATES 'dmy' or DATES 'mdy'"):
             db.sql("COPY sale FROM ? (FORMAT auto)", [str(path)])
         db.sql("CREATE TABLE part (n int)")
         (tmp_path / "part.csv").write_text("n\n5.0\nnan\n", encoding="utf-8")
