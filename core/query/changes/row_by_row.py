@@ -86,6 +86,18 @@ def _subquery_source(subquery: plan.Subquery) -> _Source:
     return _source(subquery.plan, subquery.outputs)
 
 
+def _actions(statement: plan.Change) -> list[plan.MergeAction]:
+    """What the statement may do to rows; its triggers FOR EACH STATEMENT run for each of these."""
+    action = plan.MergeAction
+    match statement:
+        case plan.Insert():
+            updates = statement.on_conflict is not None and statement.on_conflict.assignments
+            return [action.UPDATE, action.INSERT] if updates else [action.INSERT]
+        case plan.Merge():
+            return [clause.action for clause in statement.clauses if clause.action is not action.NOTHING]
+    return [action.UPDATE if isinstance(statement, plan.Update) else action.DELETE]
+
+
 class _Change:
     """One INSERT, UPDATE, DELETE or MERGE."""
 
@@ -97,9 +109,9 @@ class _Change:
         self.context = EvaluationContext(parameters)
         self.row_statement = RowStatement(rows)
         self.writer: TableWriter = self.row_statement.writer(statement.table)
-        if not isinstance(statement, plan.Merge):
-            self.row_statement.announce(self.writer.layout, has_new=not isinstance(statement, plan.Delete),
-                                        has_old=not isinstance(statement, plan.Insert))
+        for action in _actions(statement):
+            self.row_statement.announce(self.writer.layout, has_new=action is not plan.MergeAction.DELETE,
+                                        has_old=action is not plan.MergeAction.INSERT)
         self.positions = {column.id: position for position, column in enumerate(self.table.columns)}
         if isinstance(statement, plan.Insert | plan.Update) and statement.checks:
             self.writer.view_checks = tuple([
