@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from threading import get_ident
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 from weakref import ref
 
 from phantomdb.core.query.errors import FeatureNotSupported, ReadOnlyTransaction
@@ -18,16 +18,25 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.rows import RowTransaction
 
 
+class NestingSession(Protocol):
+    """What routines need of a Session."""
+
+    is_read_only: bool
+
+    def inside(self, rows: RowTransaction) -> NestingSession: ...
+    def frontend(self, name: str) -> Any: ...
+
+
 class SessionRoutines:
     """Runs routines for one session and one transaction. `rows` refers to this object, so the references back are weak:
     in a cycle, a forgotten transaction would keep its snapshot and locks until the garbage collector runs."""
 
-    def __init__(self, session: Any, rows: RowTransaction) -> None:
+    def __init__(self, session: NestingSession, rows: RowTransaction) -> None:
         self._session, self._rows = ref(session), ref(rows)
         self._thread = get_ident()
 
     @contextmanager
-    def _inside(self) -> Iterator[Any]:
+    def _inside(self) -> Iterator[NestingSession]:
         """The inner session. While it runs, further triggers and functions are nested in it."""
         outer, rows = self._session(), self._rows()
         assert outer is not None and rows is not None        # one of their statements is running
