@@ -9,7 +9,9 @@ from pymongo import DeleteOne, InsertOne, UpdateOne
 from pymongo.errors import BulkWriteError
 
 import phantomdb
+from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.frontends.document import parts
 
 COUNT = 3000                             # of 1 kB: several times what a transaction may write here
 
@@ -68,3 +70,23 @@ def test_pipelines_that_write(db: phantomdb.Database) -> None:
     assert db.list_collection_names() == ["big", "copy"]
     big.aggregate([{"$set": {"n": {"$add": ["$n", 5000]}}}, {"$merge": {"into": "copy", "whenMatched": "replace"}}])
     assert copy.count_documents({"n": {"$gte": 5000}}) == COUNT
+
+
+def test_a_pipeline_that_writes_in_parts_keeps_its_time_limit(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+                                                              ) -> None:
+    limits = []
+
+    class Watched(parts.Aggregation):
+        def run(self, *arguments: Any) -> Any:
+            limits.append(self._max_time_ms)
+            return super().run(*arguments)
+
+    class TooLarge(parts.Aggregation):
+        def run(self, *_arguments: Any) -> Any:
+            raise LimitExceeded("more than a transaction may write")
+
+    monkeypatch.setattr(parts, "Aggregation", Watched)
+    monkeypatch.setattr("phantomdb.frontends.document.collection.Aggregation", TooLarge)
+    db.collection("big").insert_many(documents())
+    db.collection("big").aggregate([{"$out": "copy"}], maxTimeMS=600_000)
+    assert limits == [600_000] and db.collection("copy").count_documents({}) == COUNT
