@@ -1,4 +1,4 @@
-"""Builds the extensions of core/_ext; everything else about the package stands in pyproject.toml.
+"""Builds the extensions of core/_ext and phantomdb/protocol/_ext. All else about the package is in pyproject.toml.
 
 Environment, all optional:
   PHANTOMDB_DEBUG=1           the invariants build: bounds checks, assertions, object counts, symbols. It goes to
@@ -22,7 +22,7 @@ from Cython.Compiler.Errors import CompileError
 from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
 
-SOURCES = Path("phantomdb/core/_ext")               # through the link: the package as Python sees it
+SOURCES = Path("phantomdb/core/_ext"), Path("phantomdb/protocol/_ext")      # through the link, as Python sees them
 JOBS = 2
 SANITIZER = os.environ.get("PHANTOMDB_SANITIZE", "")
 CHECKED = bool(SANITIZER) or os.environ.get("PHANTOMDB_DEBUG") == "1"
@@ -69,13 +69,17 @@ def is_whole(path: Path) -> bool:
     return bool(path.stat().st_size >= sections_at + size * count)       # the table of sections comes last
 
 
+def sources(pattern: str) -> list[Path]:
+    return sorted(path for folder in SOURCES for path in folder.rglob(pattern))
+
+
 def extensions() -> list[Extension]:
-    headers = sorted(SOURCES.rglob("*.h"))
+    headers = sources("*.h")
     return [
         Extension(".".join(path.with_suffix("").parts), [str(path)], depends=list(map(str, headers)),
                   include_dirs=sorted({str(header.parent) for header in headers}),
                   extra_compile_args=COMPILE, extra_link_args=LINK, libraries=["pthread", "dl"])
-        for path in sorted(SOURCES.rglob("*.pyx"))
+        for path in sources("*.pyx")
     ]
 
 
@@ -96,7 +100,7 @@ class BuildExtensions(build_ext):
         if self.inplace or self.editable_mode:
             # One place for both, so that `pip install -e` after `build_ext --inplace` compiles nothing again.
             self.build_lib, self.build_temp = str(BUILD / "inplace"), str(BUILD / "temp")
-        for path in (*BUILD.rglob("*.c"), *BUILD.rglob("*.so"), *SOURCES.rglob("*.so")):
+        for path in (*BUILD.rglob("*.c"), *BUILD.rglob("*.so"), *sources("*.so")):
             if not is_whole(path):
                 path.unlink()
         started = time.time()

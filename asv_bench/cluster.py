@@ -28,7 +28,7 @@ from typing import Any, NamedTuple
 
 import phantomdb
 from phantomdb.client.cluster import ask, nodes_at
-from phantomdb.client.link import Link, link_to
+from phantomdb.protocol.link import Link, link_to
 from phantomdb.core.errors import PhantomError
 
 KEYS = 100_000

@@ -35,7 +35,7 @@ _DAYS_PER_MONTH = 30                     # as in the ordering of intervals, and 
 _CONNECTION_STATES = ("08003", "08006")  # SQLSTATE: closed; this process is a fork
 _numbers = itertools.count()              # of databases in memory
 _BOOLEANS = {"true": True, "false": False, "1": True, "0": False, "yes": True, "no": False, "on": True, "off": False}
-# URL options for the client (client/servers.py) rather than for dbapi.connect().
+# URL options for the client (protocol/servers.py) rather than for dbapi.connect().
 _OF_CLIENTS = "server", "read", "max_staleness_s"
 
 

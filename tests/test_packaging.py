@@ -24,7 +24,7 @@ HEAVY = ["asyncio", "datafusion", "graphql", "http.client", "importlib.metadata"
          "sqlite3", "typer", "unittest", "zmq"]
 
 LOCK = ROOT / "requirements" / "lock.txt"
-EXTENSIONS, BUILD = "phantomdb/core/_ext", "build/release"
+EXTENSIONS, BUILD = ("phantomdb/core/_ext", "phantomdb/protocol/_ext"), "build/release"
 STATIC = "phantomdb/server/console/static"       # the console's pages
 
 PUT_AND_GET = """
@@ -106,7 +106,8 @@ def wheel(sdist: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Built from the sdist. Its extensions have just been compiled in the tree. When all that a compilation reads is
     the same there, they are taken as they are, which saves minutes."""
     sources = unpacked(sdist, tmp_path_factory.mktemp("sources"))
-    read = [path for path in (ROOT / EXTENSIONS).rglob("*") if path.suffix in {".pyx", ".pxd", ".h"}]
+    read = [path for folder in EXTENSIONS for path in (ROOT / folder).rglob("*")
+            if path.suffix in {".pyx", ".pxd", ".h"}]
     for path in (ROOT / "setup.py", *read):
         assert (sources / path.relative_to(ROOT)).read_bytes() == path.read_bytes(), path
     place = f"lib.{sysconfig.get_platform()}-{sys.implementation.cache_tag}"

@@ -14,15 +14,16 @@ from types import ModuleType
 
 import pytest
 
-import phantomdb.core._ext as package
+import phantomdb
 
-FOLDER = Path(package.__path__[0])
-SOURCES = Path(__file__).resolve().parent.parent / "phantomdb" / "core" / "_ext"
+FOLDER = Path(phantomdb.__path__[0])
+SOURCES = Path(__file__).resolve().parent.parent / "phantomdb"
 
 
 def names(pattern: str) -> list[str]:
-    """Of modules below _ext, with their rooms."""
-    return sorted(".".join(path.relative_to(SOURCES).with_suffix("").parts) for path in SOURCES.rglob(pattern))
+    """Of the modules below each _ext, without "phantomdb."."""
+    return sorted(".".join(path.relative_to(SOURCES).with_suffix("").parts)
+                  for package in ("core", "protocol") for path in (SOURCES / package / "_ext").rglob(pattern))
 
 
 EXTENSIONS = names("*.pyx")
@@ -153,7 +154,7 @@ def test_there_are_extensions() -> None:
 def test_stub_and_module_agree(name: str) -> None:
     stub = FOLDER / f"{name.replace('.', '/')}.pyi"
     assert stub.exists(), f"write {name}.pyi beside {name}.pyx"
-    module = importlib.import_module(f"phantomdb.core._ext.{name}")
+    module = importlib.import_module(f"phantomdb.{name}")
     problems = compare(module, stub.read_text("utf-8"))
     assert not problems, "\n" + "\n".join(problems)
 

@@ -140,6 +140,15 @@ def layers(path: Path, text: str) -> Iterator[Problem]:
             yield number, "an extension imports only from .module and ..room.module"
 
 
+def no_sockets(path: Path, text: str) -> Iterator[Problem]:
+    """The core knows no network. import-linter holds that for Python; this holds it for Cython."""
+    if not (is_cython(path) and path.is_relative_to(ROOT / "core")):
+        return
+    for number, line in enumerate(text.splitlines(), 1):
+        if re.search(r"<(?:sys/(?:socket|epoll|un)|poll|netdb|netinet/\w+)\.h>|\bimport socket\b", line):
+            yield number, "sockets belong in phantomdb/protocol or phantomdb/server"
+
+
 def unused_imports(path: Path, text: str) -> Iterator[Problem]:
     """What Cython code imports it uses; a .pyx also has what its .pxd imports."""
     if not is_cython(path):
@@ -167,7 +176,7 @@ def links(path: Path, text: str) -> Iterator[Problem]:
                 yield number, f"links to {target}, which is not there"
 
 
-RULES: list[Rule] = [layout, header, exception_clauses, banned, portable, layers, unused_imports, links]
+RULES: list[Rule] = [layout, header, exception_clauses, banned, portable, layers, no_sockets, unused_imports, links]
 
 
 @pytest.mark.parametrize("rule", RULES, ids=lambda rule: rule.__name__)
@@ -197,6 +206,7 @@ def test_house_rule(rule: Rule) -> None:
     (layers, "a.pyx", "from ..errors import PhantomError\n"),
     (layers, "a.pyx", "from ...errors import PhantomError\n"),
     (layers, "storage/a.pyx", "from ..rows.writes cimport Written\n"),
+    (no_sockets, "core/_ext/a.pyx", 'cdef extern from "<sys/socket.h>" nogil:\n'),
     (unused_imports, "a.pyx", "from .status cimport (fail,\n                      raise_status)\nfail()\n"),
     (links, "a.md", "see [this](no-such-page.md)\n"),
 ])

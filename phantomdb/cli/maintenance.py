@@ -82,7 +82,7 @@ def copy(target: str, folder: Path, since: Path | None = None) -> None:
     path, where, name = folder.absolute(), "", target
     if "://" in target:
         from phantomdb.client.cluster import follower_of
-        from phantomdb.client.servers import without_key
+        from phantomdb.protocol.servers import without_key
         name = without_key(target)
         if (follower := follower_of(target)) is not None:
             node, target = follower

@@ -17,12 +17,12 @@ import weakref
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.client.errors import CommitUnknown, ConnectionLost, NotLeader, TransactionLost, error_of
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, InvalidArgument, PhantomError
+from phantomdb.protocol.errors import CommitUnknown, ConnectionLost, NotLeader, TransactionLost, error_of
 
 if TYPE_CHECKING:
-    from phantomdb.client.link import Link
-    from phantomdb.client.servers import Target
+    from phantomdb.protocol.link import Link
+    from phantomdb.protocol.servers import Target
 
 VERSION = 1                              # of the protocol
 HINTS_MAX = 5                            # redirects before pausing between them

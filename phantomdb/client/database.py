@@ -13,21 +13,22 @@ from contextlib import contextmanager, suppress
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
-from phantomdb.client.connection import ServerConnection, Connections
+from phantomdb.client.connection import Connections, ServerConnection
 from phantomdb.client.files import copy_of
 from phantomdb.client.files import run as copied
-from phantomdb.client.errors import AnswerLost, NotSendable
 from phantomdb.client.key_values import RemoteKeyValue
-from phantomdb.client.servers import Target, target_of
+from phantomdb.client.servers import target_of
 from phantomdb.client.streams import RemoteSubscription, batch_of, live_update_of, row_batch_of
 from phantomdb.client.turns import Turns
-from phantomdb.client.types import type_of_wire
-from phantomdb.core.instead import DATABASE, hide, missing
 from phantomdb.core.errors import PhantomError, RetryableConflict, TransactionClosed
+from phantomdb.core.instead import DATABASE, hide, missing
 from phantomdb.core.query.errors import FeatureNotSupported
 from phantomdb.core.query.result import Result
 from phantomdb.core.resource import Resource
 from phantomdb.core.storage.transactions import Isolation, run
+from phantomdb.protocol.errors import AnswerLost, NotSendable
+from phantomdb.protocol.servers import Target
+from phantomdb.protocol.types import type_of_wire
 
 if TYPE_CHECKING:
     from phantomdb.client.documents import RemoteCollection, RemoteDocuments
@@ -306,6 +307,7 @@ class RemoteDatabase(QueryMethods):
         if isinstance(data, str | os.PathLike):
             return self._load_file(table, os.fspath(data), columns, schema, create, form)
         import pyarrow as pa
+
         from phantomdb.core.query.transfer.load import reader_of
         reader = reader_of(data)
         if create:

@@ -13,16 +13,16 @@ from bson import ObjectId
 from pymongo import InsertOne
 from pymongo.errors import BulkWriteError
 
-from phantomdb.client.errors import NotSendable
 from phantomdb.client.pages import items_of
 from phantomdb.client.streams import RemoteChangeStream
 from phantomdb.frontends.document.cursor import CommandCursor, Cursor
 from phantomdb.frontends.document.errors import InvalidIdField
 from phantomdb.frontends.document.names import check_name
 from phantomdb.frontends.document.values import Document, InvalidDocument
+from phantomdb.protocol.errors import NotSendable
 
 if TYPE_CHECKING:
-    from phantomdb.client.connection import ServerConnection, Connections
+    from phantomdb.client.connection import Connections, ServerConnection
 
 
 class RemoteDocuments:

@@ -12,8 +12,8 @@ from collections.abc import Callable, Mapping
 from contextlib import nullcontext
 from typing import IO, TYPE_CHECKING, Any, NamedTuple, TypeVar
 
-from phantomdb.client.errors import ConnectionLost, FileLost
 from phantomdb.core.query.result import Result
+from phantomdb.protocol.errors import ConnectionLost, FileLost
 
 if TYPE_CHECKING:
     from phantomdb.client.connection import ServerConnection

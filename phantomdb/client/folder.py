@@ -18,12 +18,11 @@ from contextlib import contextmanager, suppress
 
 import msgspec
 
-from phantomdb.client.errors import Unauthorized, error_of
 from phantomdb.core.errors import DatabaseLocked, PhantomError
+from phantomdb.protocol.errors import Unauthorized, error_of
+from phantomdb.protocol.sockets import SOCKET_NAME, short
 
-SOCKET_NAME = "node.sock"
 START_TIMEOUT_S = 30.0
-PATH_BYTES_MAX = 100                     # of a Unix socket's path on Linux
 _PAUSE_S = 0.02
 
 
@@ -119,16 +118,3 @@ def _start(folder: str) -> PhantomError | None:
         return PhantomError(f"the server of {folder} could not be started")
     error = error_of(msgspec.json.decode(line))
     return error if isinstance(error, PhantomError) else PhantomError(str(error))
-
-
-@contextmanager
-def short(path: str) -> Iterator[str]:
-    """A short enough name for a socket whose path may exceed the limit."""
-    if len(os.fsencode(path)) <= PATH_BYTES_MAX:
-        yield path
-        return
-    folder = os.open(os.path.dirname(path), os.O_PATH | os.O_DIRECTORY)
-    try:
-        yield f"/proc/self/fd/{folder}/{os.path.basename(path)}"
-    finally:
-        os.close(folder)

@@ -17,13 +17,18 @@ from urllib.parse import parse_qs, quote, unquote
 import pymongo
 from pymongo.errors import ConfigurationError
 from pymongo.monitoring import (
-    ServerHeartbeatFailedEvent, ServerHeartbeatListener, ServerHeartbeatStartedEvent, ServerHeartbeatSucceededEvent,
+    ServerHeartbeatFailedEvent,
+    ServerHeartbeatListener,
+    ServerHeartbeatStartedEvent,
+    ServerHeartbeatSucceededEvent,
 )
 
-from phantomdb.client.folder import PATH_BYTES_MAX, SOCKET_NAME, server_of
+from phantomdb.client.folder import server_of
 from phantomdb.client.mongo_reads import Database, Reads, quick_database
-from phantomdb.client.servers import PORT, mistaken, split_url
+from phantomdb.client.servers import mistaken
 from phantomdb.core.errors import PhantomError
+from phantomdb.protocol.servers import PORT, split_url
+from phantomdb.protocol.sockets import PATH_BYTES_MAX, SOCKET_NAME
 
 Target = str | os.PathLike[str]
 DATABASE = "main"                        # the default, as in connect()

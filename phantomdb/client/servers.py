@@ -1,100 +1,17 @@
-"""Where the server of a client is: what a URL says, and which of several servers to talk to.
-
-    phantomdb://KEY@a:8643,b:8643/main?server=...&read=nearest&max_staleness_s=5
-                    a does not answer --> b, and b first from then on
-"""
+"""Where the server of a client is: at a URL, or behind a folder."""
 from __future__ import annotations
 
 import os
 import re
-import threading
 from collections.abc import Callable, Iterable
-from typing import Any, Literal
-from urllib.parse import SplitResult, parse_qsl, unquote, urlsplit
 
-from phantomdb.client.errors import ConnectionLost
-from phantomdb.client.link import Address, Link, link_to, shown
-from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.protocol.link import Link, link_to
+from phantomdb.protocol.servers import Servers, Target, target_of_url
 
-PORT = 8643
 MEMORY = ":memory:"                      # prefix of the paths of in-memory databases
-Reading = Literal["leader", "nearest"]
-READINGS: tuple[Reading, ...] = ("leader", "nearest")
 # Host names, as programs pass them for other databases.
 HOST = re.compile(r"localhost|[\w.-]+:\d+|\d+\.\d+\.\d+\.\d+|\[?[\da-f]*::[\da-f:]*\]?")
-
-
-@dataclass(frozen=True, slots=True)
-class Server:
-    """`key` is the server's public key, for encrypted connections."""
-
-    address: Address
-    key: bytes | None = None
-
-
-class Servers:
-    """A client's list of servers that have the same data. Thread-safe."""
-
-    def __init__(self, servers: list[Server]) -> None:
-        self._mutex = threading.Lock()                       # guards the list: the one that answered last is the first
-        self._servers = servers
-
-    @property
-    def addresses(self) -> list[Address]:
-        return [server.address for server in self._servers]
-
-    def forked(self) -> None:
-        """In a child made by fork: a thread of the parent may have held the mutex."""
-        self._mutex = threading.Lock()
-
-    def link(self) -> Link:
-        """A link to the first server that answers. Raises ConnectionLost if none does; any other error, such as
-        Unauthorized, ends the search."""
-        with self._mutex:
-            servers = list(self._servers)
-        errors: list[ConnectionLost] = []
-        for server in servers:
-            try:
-                link = link_to(server.address, server.key)
-            except ConnectionLost as error:
-                errors.append(error)
-                continue
-            self._prefer(server)
-            return link
-        raise errors[0] if len(errors) == 1 else ConnectionLost("; ".join(map(str, errors)))
-
-    def _prefer(self, server: Server) -> None:
-        with self._mutex:
-            if server in self._servers and self._servers[0] is not server:
-                self._servers.remove(server)
-                self._servers.insert(0, server)
-
-    def avoid(self, link: Link) -> None:
-        """Try this link's server last, because it was lost or knows no leader."""
-        with self._mutex:
-            first = self._servers[0]
-            if len(self._servers) > 1 and first.address == link.address:
-                self._servers.append(self._servers.pop(0))
-
-    def learn(self, nodes: Iterable[tuple[str, str | None]]) -> None:
-        """Append the nodes that a server reports, as (host:port, key); None means the same key as that server's."""
-        for address, key in nodes:
-            host_port = _host(address)
-            with self._mutex:
-                if all(server.address != host_port for server in self._servers):
-                    self._servers.append(Server(host_port, self._servers[0].key if key is None else _key(key)))
-
-    def go_to(self, address: str) -> None:
-        """Try this host:port first, because a server has named it."""
-        host, port = _host(address)
-        with self._mutex:
-            leader = next((server for server in self._servers if server.address == (host, port)), None)
-            if leader is None:
-                leader = Server((host, port), self._servers[0].key)
-            else:
-                self._servers.remove(leader)
-            self._servers.insert(0, leader)
 
 
 class FolderServer(Servers):
@@ -114,18 +31,6 @@ class FolderServer(Servers):
         pass
 
 
-@dataclass(frozen=True, slots=True)
-class Target:
-    """All that a client needs to connect. `options` are further fields of `hello`."""
-
-    servers: Servers
-    name: str                            # for messages
-    key: str = ""
-    database: str = "main"
-    is_folder: bool = False
-    options: dict[str, Any] = field(default_factory=dict)
-
-
 def mistaken(text: str) -> str | None:
     """The error message for a target that is probably not meant as a folder, or None."""
     if text.startswith(MEMORY):
@@ -134,13 +39,6 @@ def mistaken(text: str) -> str | None:
         return (f"{text} is a host, and a folder or phantomdb://{text} is expected; ./{text} would be a folder of this "
                 "name")
     return None
-
-
-def split_url(text: str) -> SplitResult:
-    """Like urlsplit(), which refuses a list of hosts if one of them is an IPv6 address."""
-    scheme, _, rest = text.partition("://")
-    hosts = re.split("[/?#]", rest, maxsplit=1)[0]
-    return urlsplit(f"{scheme}://{rest[len(hosts):]}")._replace(netloc=hosts)
 
 
 def target_of(target: str | os.PathLike[str], *, key: str = "", database: str | None = None) -> Target:
@@ -152,72 +50,4 @@ def target_of(target: str | os.PathLike[str], *, key: str = "", database: str | 
         from phantomdb.client.folder import server_of
         folder = os.path.abspath(text)
         return Target(FolderServer(lambda: server_of(folder)), folder, key, database or "main", True)
-    parts = split_url(text)
-    user, _, hosts = parts.netloc.rpartition("@")
-    if parts.scheme in ("http", "https"):
-        raise InvalidArgument(f"{without_key(text)} is for browsers and HTTP. Programs and the shell take the folder "
-                              f"of the server, or phantomdb://{parts.hostname}:8643 if it has --node-port 8643")
-    if parts.scheme != "phantomdb" or not hosts or ":" in user:
-        raise InvalidArgument(f"{without_key(text)} is not a server's address: phantomdb://[KEY@]host[:port][/name]; "
-                              "a folder is given as it is, without ://")
-    addresses = [_host(host) for host in hosts.split(",")]
-    options, keys = _options(parts.query)
-    if len(keys) not in (0, 1, len(addresses)):
-        raise InvalidArgument(f"server= has {len(keys)} keys for {len(addresses)} servers: give one, or one each")
-    servers = [Server(address, keys[index % len(keys)] if keys else None) for index, address in enumerate(addresses)]
-    return Target(Servers(servers), "phantomdb://" + ",".join(map(shown, addresses)), key or unquote(user),
-                  parts.path.strip("/") or database or "main", options=options)
-
-
-def without_key(url: str) -> str:
-    """The URL without its key, for display."""
-    scheme, _, rest = url.partition("://")
-    return f"{scheme}://{rest.rpartition('@')[2]}"
-
-
-def with_address(url: SplitResult, address: str) -> str:
-    """The same URL with another host:port."""
-    user, mark, _ = url.netloc.rpartition("@")
-    return url._replace(netloc=f"{user}{mark}{address}").geturl()
-
-
-def _host(text: str) -> tuple[str, int]:
-    """Parse host, host:port, [::1] or [::1]:port. Raises InvalidArgument."""
-    try:
-        parts = urlsplit(f"//{text}")
-        host, port = parts.hostname, parts.port
-    except ValueError:
-        host = port = None
-    if not host:
-        raise InvalidArgument(f"{text!r} is not a host or host:port")
-    return host, PORT if port is None else port
-
-
-def _key(text: str) -> bytes:
-    from phantomdb.client import curve
-    return curve.read(text)
-
-
-def _options(query: str) -> tuple[dict[str, Any], list[bytes]]:
-    """A URL's options, and the keys of its servers. Raises InvalidArgument."""
-    options: dict[str, Any] = {}
-    keys: list[bytes] = []
-    for name, value in parse_qsl(query, keep_blank_values=True):
-        if name == "server":
-            keys += map(_key, value.split(","))
-        elif name == "read" and value in READINGS:
-            options[name] = value
-        elif name == "max_staleness_s" and _seconds(value) is not None:
-            options[name] = _seconds(value)
-        else:
-            raise InvalidArgument(f"{name}={value} in the URL: the options are server=KEY, "
-                                  f"read={' or '.join(READINGS)}, and max_staleness_s, a number of seconds")
-    return options, keys
-
-
-def _seconds(text: str) -> float | None:
-    try:
-        seconds = float(text)
-    except ValueError:
-        return None
-    return seconds if 0 <= seconds < float("inf") else None
+    return target_of_url(text, key=key, database=database)

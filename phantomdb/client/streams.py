@@ -8,12 +8,12 @@ from types import SimpleNamespace, TracebackType
 from typing import Any, Generic, Self, TypeVar
 
 from phantomdb.client.connection import LOSSES_MAX, ServerConnection
-from phantomdb.client.errors import ConnectionLost
-from phantomdb.client.types import type_of_wire
 from phantomdb.core.query.live import LiveUpdate, RowStep
 from phantomdb.core.resource import Resource
 from phantomdb.core.storage.feed import Batch, Change
 from phantomdb.core.tables.changes import RowBatch, RowChange
+from phantomdb.protocol.errors import ConnectionLost
+from phantomdb.protocol.types import type_of_wire
 
 T = TypeVar("T")
 WAIT_S = 30.0                            # the longest wait of one request, which is then repeated

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from phantomdb import aio
+from phantomdb.aio_readers import Readers, items
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontends import frontend
 from phantomdb.core.tables.subscription import Subscription
@@ -64,7 +64,7 @@ class GraphqlRequests:
 
     def __init__(self, options: ServerOptions) -> None:
         self._options = options
-        self._readers = aio.Readers(ThreadPoolExecutor(READERS, "phantomdb-subscriptions"), READERS)
+        self._readers = Readers(ThreadPoolExecutor(READERS, "phantomdb-subscriptions"), READERS)
 
     @cached_property
     def _limits(self) -> Limits:
@@ -113,7 +113,7 @@ class GraphqlRequests:
             return
         forget = callers.watch(caller, begun.close)
         try:
-            async with aclosing(aio.each(begun, self._readers)) as results:
+            async with aclosing(items(begun, self._readers)) as results:
                 async for result in results:
                     if not callers.knows(caller):
                         return

@@ -15,9 +15,9 @@ from pathlib import Path
 
 import uvicorn
 
-from phantomdb.client.folder import SOCKET_NAME
 from phantomdb.core.errors import InvalidArgument, StorageError
 from phantomdb.core.options import Options
+from phantomdb.protocol.sockets import SOCKET_NAME
 from phantomdb.server import keys, logs
 from phantomdb.server.callers import is_loopback
 from phantomdb.server.certificates import renewing, tls_context

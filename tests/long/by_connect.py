@@ -12,7 +12,7 @@ import phantomdb.frontends.document.collection
 import phantomdb.frontends.document.frontend                 # has the real class before it is replaced
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.documents import RemoteCollection
-from phantomdb.client.servers import Server, Servers, Target
+from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.server.node.loop import NodeServer
 
 _open, _numbers, _folder = phantomdb.open, itertools.count(), tempfile.TemporaryDirectory()

@@ -28,8 +28,8 @@ import pymongo
 from pymongo import results
 
 import phantomdb
-from phantomdb.client import frames
-from phantomdb.client.values import packed, unpacked
+from phantomdb.protocol import frames
+from phantomdb.protocol.values import packed, unpacked
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.values import JSON_NULL, Interval, JsonNull
 from phantomdb.server.node.loop import NodeServer

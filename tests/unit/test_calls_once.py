@@ -23,8 +23,8 @@ import phantomdb
 from phantomdb.client import connection as client
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import AnswerLost, CommitUnknown, ConnectionLost, TransactionLost
-from phantomdb.client.link import Link
-from phantomdb.client.servers import Server, Servers, Target
+from phantomdb.protocol.link import Link
+from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.core import errors
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.server.node import receipts

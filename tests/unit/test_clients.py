@@ -23,12 +23,12 @@ from pymongo.errors import BulkWriteError, DuplicateKeyError
 
 import phantomdb
 import phantomdb.aio
-from phantomdb.client import frames
+from phantomdb.protocol import frames
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import Unauthorized
-from phantomdb.client.link import Link
-from phantomdb.client.servers import Server, Servers, Target
-from phantomdb.client.values import packed
+from phantomdb.protocol.link import Link
+from phantomdb.protocol.servers import Server, Servers, Target
+from phantomdb.protocol.values import packed
 from phantomdb.core.errors import RetryableConflict, SnapshotClosed
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.errors import (

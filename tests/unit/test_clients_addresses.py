@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.client import curve
+from phantomdb.protocol import curve
+from phantomdb.protocol.answers import Done
 from phantomdb.client import connection as client
 from phantomdb.client.errors import ConnectionLost, NotLeader
 from phantomdb.client.servers import target_of
@@ -103,8 +104,8 @@ def test_servers_name_others(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> N
     real = Calls.call_hello
 
     def hello(self: Calls, given: dict[str, Any]) -> Any:
-        status, about = real(self, given)
-        return status, about | {"nodes": [[f"127.0.0.1:{port}", None] for port in nodes.ports]}
+        about = real(self, given).value
+        return Done(about | {"nodes": [[f"127.0.0.1:{port}", None] for port in nodes.ports]})
 
     monkeypatch.setattr(Calls, "call_hello", hello)
     with phantomdb.connect(f"phantomdb://127.0.0.1:{nodes.ports[1]}") as db:

@@ -19,11 +19,11 @@ import zmq
 from waiting import until
 
 import phantomdb
-from phantomdb.client import curve, frames, link, values
+from phantomdb.protocol import curve, frames, link, values
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import ConnectionLost, Unauthorized
-from phantomdb.client.link import Link, SealedLink
-from phantomdb.client.servers import Server, Servers, Target
+from phantomdb.protocol.link import Link, SealedLink
+from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.roles import Role

@@ -14,11 +14,11 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.client import curve
+from phantomdb.protocol import curve
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import ConnectionLost
-from phantomdb.client.link import Link
-from phantomdb.client.servers import Server, Servers, Target
+from phantomdb.protocol.link import Link
+from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.errors import DatetimeOutOfRange

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 from sql_tools import sql_database
 
-from phantomdb.client.values import packed, unpacked
+from phantomdb.protocol.values import packed, unpacked
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import DatetimeOutOfRange

@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.client import frames
-from phantomdb.client.values import codec, packed
-from phantomdb.core._ext.wire.zmtp import Frames
+from phantomdb.protocol import frames
+from phantomdb.protocol.values import codec, packed
+from phantomdb.protocol._ext.zmtp import Frames
 from phantomdb.core.errors import WritesStopped
 from phantomdb.core.query.errors import CheckViolation, ForeignKeyViolation, InsufficientPrivilege, UniqueViolation
 from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S

@@ -11,11 +11,11 @@ import msgpack
 import pytest
 
 import phantomdb
-from phantomdb.client import frames
-from phantomdb.client.values import codec, packed, unpacked
-from phantomdb.core._ext.wire.messagepack import Codec, Extension
-from phantomdb.core._ext.wire.quick_answers import QuickAnswers
-from phantomdb.core._ext.wire.zmtp import Frames
+from phantomdb.protocol import frames
+from phantomdb.protocol.values import codec, packed, unpacked
+from phantomdb.protocol._ext.messagepack import Codec, Extension
+from phantomdb.protocol._ext.quick_answers import QuickAnswers
+from phantomdb.protocol._ext.zmtp import Frames
 from phantomdb.core.errors import CorruptionError, LimitExceeded
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.vector.arrow_results import ReceivedRows

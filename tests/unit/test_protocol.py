@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 from protocol_vectors import FILE, HANDSHAKE, Varies, answer_to, greeted, line, read, written
 
-from phantomdb.client import frames
-from phantomdb.client.values import packed, unpacked
-from phantomdb.core._ext.wire.zmtp import Frames
+from phantomdb.protocol import frames
+from phantomdb.protocol.values import packed, unpacked
+from phantomdb.protocol._ext.zmtp import Frames
 
 VECTORS = json.loads(FILE.read_text("utf-8"))
 

@@ -10,7 +10,7 @@ import pytest
 from sql_tools import sql_database
 
 import phantomdb
-from phantomdb.client.types import type_of_wire, type_to_wire
+from phantomdb.protocol.types import type_of_wire, type_to_wire
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.objects import Column
 from phantomdb.core.query.errors import InvalidTextRepresentation, UndefinedFunction

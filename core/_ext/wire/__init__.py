@@ -1,1 +1,1 @@
-"""What goes over the network: ZeroMQ frames, MessagePack, JSON, and answers that need no Python."""
+"""Rows as JSON, for responses."""

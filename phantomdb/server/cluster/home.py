@@ -17,9 +17,9 @@ from phantomdb.server.cluster.served import ServedDatabase, advice_for_damage
 from phantomdb.server.listening import listen
 
 if TYPE_CHECKING:
-    from phantomdb.client.servers import Target
     from phantomdb.cluster.identity import Identity
     from phantomdb.core.options import Options
+    from phantomdb.protocol.servers import Target
     from phantomdb.server.cluster.member import Member
 
 JOIN_TIMEOUT_S = 60.0                    # for a leader to accept a new node
@@ -106,7 +106,7 @@ class Home(ServedDatabase):
             require_same(is_near(self._addresses.peer), saved.keys)
         if join is None:
             return saved
-        from phantomdb.client.cluster import nodes_at
+        from phantomdb.protocol.questions import nodes_at
         self._others = nodes_at(join)
         if saved is None:
             if Path(self.directory, CURRENT).exists():
@@ -117,9 +117,9 @@ class Home(ServedDatabase):
 
     def _joined(self, others: Target) -> Identity:
         """Ask the cluster to accept this node."""
-        from phantomdb.client.cluster import ask
-        from phantomdb.client.errors import NumberTaken
         from phantomdb.cluster.identity import Identity, packed
+        from phantomdb.protocol.errors import NumberTaken
+        from phantomdb.protocol.questions import ask
         while True:
             invitation = ask(others, "invite", timeout_s=JOIN_TIMEOUT_S)
             require_same(is_near(self._addresses.peer), invitation["keys"])

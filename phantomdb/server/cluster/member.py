@@ -14,9 +14,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.client.cluster import ask_once, nodes_at
-from phantomdb.client.errors import NodeRemoved, NumberTaken
-from phantomdb.client.link import shown
 from phantomdb.cluster import members as formats
 from phantomdb.cluster.identity import Identity, packed
 from phantomdb.cluster.leader import ChangeRefused, Leader
@@ -29,6 +26,9 @@ from phantomdb.cluster.transport import Keys, Transport
 from phantomdb.core.errors import InvalidArgument, NewerFormat, NotLeader, PhantomError
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
+from phantomdb.protocol.errors import NodeRemoved, NumberTaken
+from phantomdb.protocol.questions import ask_once, nodes_at
+from phantomdb.protocol.sockets import shown
 from phantomdb.server.cluster.condition import Conditions
 from phantomdb.server.cluster.condition import packed as packed_condition
 from phantomdb.server.cluster.digest import digest
@@ -36,7 +36,7 @@ from phantomdb.server.keys import FILE_NAME
 from phantomdb.server.node.gate import SECRET_FILE, public_of, secret_of
 
 if TYPE_CHECKING:
-    from phantomdb.client.servers import Target
+    from phantomdb.protocol.servers import Target
     from phantomdb.server.cluster.served import ServedDatabase
 
 LOOK_S = 1.0                             # between checks of addresses and voters

@@ -14,8 +14,6 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb import __version__
-from phantomdb.client.errors import Unauthorized, described
-from phantomdb.client.types import type_to_wire
 from phantomdb.core.errors import InvalidArgument, NotLeader, SnapshotClosed
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.result import Result
@@ -23,6 +21,9 @@ from phantomdb.core.query.session_state import require
 from phantomdb.core.roles import Role
 from phantomdb.core.stopping import thread
 from phantomdb.core.storage.transactions import ISOLATIONS
+from phantomdb.protocol.answers import VERSION, Answer, Documents, Done, Failure, Item, Page, Rows, Subscribed, Wire
+from phantomdb.protocol.errors import Unauthorized, described
+from phantomdb.protocol.types import type_to_wire
 from phantomdb.server.node.quick import QuickCalls
 from phantomdb.server.node.receipts import Holder, Receipts
 from phantomdb.server.node.session_calls import SessionCalls
@@ -30,10 +31,9 @@ from phantomdb.server.node.streams import Stream, opened
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
-    from phantomdb.core._ext.wire.quick_answers import QuickAnswers
+    from phantomdb.protocol._ext.quick_answers import QuickAnswers
     from phantomdb.server.node.server_state import ServerState
 
-VERSION = 1                              # of the protocol
 PAGE_ROWS = 10_000                       # in an answer; the rest waits for "next"
 STREAM_BYTES = 8 << 20                   # of Arrow data in a page
 TEXTS_MAX = 1000                         # statements that a connection may refer to by number
@@ -51,7 +51,6 @@ _DOCUMENTS = frozenset("""
     update_many find_one_and_update find_one_and_replace find_one_and_delete bulk_write delete_one delete_many
     create_index create_indexes drop_index drop_indexes list_indexes index_information options rename drop
     create_collection list_collection_names list_collections drop_collection command""".split())
-Answer = tuple[Any, ...]
 
 
 class Client(Holder, Protocol):
@@ -88,7 +87,7 @@ class Calls(SessionCalls):
     def is_welcome(self) -> bool:
         return self._is_trusted or self._server.gate.knows(self._key)
 
-    def run(self, name: str, arguments: list[Any], number: Any = 0) -> Answer:
+    def run(self, name: str, arguments: list[Any], number: Any = 0) -> Wire:
         """Raises any error of the database, and InvalidArgument if the arguments do not fit the call."""
         generation = self._server.gate.generation
         if name not in ("hello", "cluster"):
@@ -117,9 +116,9 @@ class Calls(SessionCalls):
             raise error if home is None else home.named(error) from None
 
     @staticmethod
-    def _called(name: str, call: Callable[..., Answer], arguments: list[Any]) -> Answer:
+    def _called(name: str, call: Callable[..., Answer], arguments: list[Any]) -> Wire:
         try:
-            return call(*arguments)
+            return call(*arguments).wire()
         except TypeError:
             try:
                 inspect.signature(call).bind(*arguments)
@@ -127,9 +126,9 @@ class Calls(SessionCalls):
                 raise InvalidArgument(f"{name}: {error}") from None
             raise
 
-    def failed(self, error: BaseException) -> Answer:
+    def failed(self, error: BaseException) -> Wire:
         """The answer that reports this error."""
-        return "error", described(error) | {"state": self.state}
+        return Failure(described(error) | {"state": self.state}).wire()
 
     def settle(self) -> None:
         """Called between two calls."""
@@ -192,12 +191,12 @@ class Calls(SessionCalls):
         about = {"version": VERSION, "server": f"PhantomDB {__version__}", "role": str(role)}
         if self._server.home is not None and (member := self._server.home.member) is not None:
             about["nodes"] = member.clients()
-        return "done", about
+        return Done(about)
 
     def call_outcome(self, session: bytes, number: int) -> Answer:
         """The commit timestamp of a call, also of a session whose connection was lost; nil if it was not committed."""
         _ = self.session
-        return "done", self._server.sessions.outcome(session, number, self._peer)
+        return Done(self._server.sessions.outcome(session, number, self._peer))
 
     def call_cluster(self, key: str, what: str, *arguments: Any) -> Answer:
         """For nodes, which know the cluster's name, and administrators. It needs no hello, and any node answers."""
@@ -208,7 +207,7 @@ class Calls(SessionCalls):
             _, role, _ = self._server.gate.let_in(key, is_far=self._is_far)
             require(role, Role.ADMIN, "ask nodes")
         self._peer.admit()                                   # the answer may take longer than STRANGER_S
-        return "done", home.asked(what, list(arguments))
+        return Done(home.asked(what, list(arguments)))
 
     # ---------------------------------------------------------------- SQL
 
@@ -226,9 +225,10 @@ class Calls(SessionCalls):
     def call_run(self, number: int, parameters: Any) -> Answer:
         """Run an earlier statement again, by its number."""
         result = self._frontend("sql").execute(self._by_number[number], parameters)
-        status, names, types, *rest = self._answered(result)
-        has_columns = self._client_has_columns(number, parameters, result)
-        return (status, None, None, *rest) if has_columns else (status, names, types, *rest)
+        answer = self._answered(result)
+        if self._client_has_columns(number, parameters, result):
+            answer.names = answer.types = None
+        return answer
 
     def _client_has_columns(self, number: int, parameters: Any, result: Result) -> bool:
         """Whether the client already has the columns of a statement that has run; if not, this answer sends them. Also
@@ -243,39 +243,33 @@ class Calls(SessionCalls):
         return is_known
 
     def call_many(self, text: str, rows: list[Any]) -> Answer:
-        return "done", self._frontend("sql").execute_many(text, rows)
+        return Done(self._frontend("sql").execute_many(text, rows))
 
-    def _answered(self, result: Result, number: int | None = None) -> Answer:
-        """("rows", names, types, rows, tag, row count, number of the remaining pages, notices, state, number of the
-        statement[, settings, if they differ from those the client knows])"""
+    def _answered(self, result: Result, number: int | None = None) -> Rows:
         notices = list(self._frontend("sql").notices)
         session = self.session
-        changed_settings: tuple[Any, ...] = ()
+        answer = Rows(None, None, None, result.tag, result.row_count, None, notices, self.state, number)
         if session.settings != self._settings and not session.in_transaction:
-            self._settings = dict(session.settings)
-            changed_settings = (self._settings,)
+            answer.settings = self._settings = dict(session.settings)
         if not result.has_rows:
-            return ("rows", None, None, None, result.tag, result.row_count, None, notices, self.state, number,
-                    *changed_settings)
-        rows: Any
-        count, left = result.row_count, None
+            return answer
         if self._takes_arrow and (arrow := result.streams(PAGE_ROWS, STREAM_BYTES)) is not None:
-            count, streams = arrow
-            rows, left = next(streams), self._keep(streams)
+            answer.row_count, streams = arrow
+            answer.rows, answer.rest = next(streams), self._keep(streams)
         else:
-            rows = result.fetchmany(PAGE_ROWS)
+            answer.rows = rows = result.fetchmany(PAGE_ROWS)
             if len(rows) == PAGE_ROWS and len(result) > PAGE_ROWS:
-                left = self._keep(iter(lambda: result.fetchmany(PAGE_ROWS), []))
-            count = result.row_count
-        return ("rows", list(result.names), [type_to_wire(type_) for type_ in result.types], rows, result.tag,
-                count, left, notices, self.state, number, *changed_settings)
+                answer.rest = self._keep(iter(lambda: result.fetchmany(PAGE_ROWS), []))
+            answer.row_count = result.row_count
+        answer.names, answer.types = list(result.names), [type_to_wire(type_) for type_ in result.types]
+        return answer
 
     def call_isolation(self, level: str) -> Answer:
         """Set the isolation level for BEGIN and for single statements."""
         if level not in ISOLATIONS:
             raise InvalidArgument(f"isolation must be one of {ISOLATIONS}, not {level!r}")
         self.session.default_isolation = level
-        return "done", None
+        return Done()
 
     def _keep(self, pages: Iterator[Any]) -> int:
         number = next(self._numbers)
@@ -283,22 +277,22 @@ class Calls(SessionCalls):
         return number
 
     def call_next(self, number: int) -> Answer:
-        """The next page of a result: ("page", rows, whether there may be more)"""
+        """The next page of a result."""
         pages = self._results.get(number)
         page = None if pages is None else next(pages, None)
         if page is None:
             self._results.pop(number, None)
-            return "page", [], False
-        return "page", page, True
+            return Page([], False)
+        return Page(page, True)
 
     def call_forget(self, number: int) -> Answer:
         self._results.pop(number, None)
-        return "done", None
+        return Done()
 
     # ---------------------------------------------------------------- other languages
 
     def call_graphql(self, text: str, variables: Any = None, operation: str | None = None) -> Answer:
-        return "done", self._frontend("graphql").execute(text, variables, operation).json
+        return Done(self._frontend("graphql").execute(text, variables, operation).json)
 
     def call_documents(self, collection: str | None, method: str, arguments: list[Any], named: dict[str, Any]
                        ) -> Answer:
@@ -309,7 +303,7 @@ class Calls(SessionCalls):
         result = getattr(target, method)(*arguments, **named)
         if method in ("aggregate", "list_indexes", "list_collections"):
             return self._pages(result)
-        return "done", None if method == "create_collection" else result
+        return Done(None if method == "create_collection" else result)
 
     def _collection(self, name: str) -> Any:
         """Outside transactions the same object is reused, because it caches its fast paths."""
@@ -325,12 +319,12 @@ class Calls(SessionCalls):
 
     def call_explain(self, collection: str, arguments: dict[str, Any]) -> Answer:
         target = self._frontend("document").collection(collection)
-        return "done", (target.aggregate if "pipeline" in arguments else target.find)(**arguments).explain()
+        return Done((target.aggregate if "pipeline" in arguments else target.find)(**arguments).explain())
 
     def _pages(self, documents: Iterator[Any], count: int = 1000) -> Answer:
         pages = iter(lambda: list(itertools.islice(documents, count)), [])
         page = next(pages, [])
-        return "documents", page, self._keep(pages) if len(page) == count else None
+        return Documents(page, self._keep(pages) if len(page) == count else None)
 
     # ---------------------------------------------------------------- keys and values
 
@@ -343,15 +337,15 @@ class Calls(SessionCalls):
             if self.receipts is not None and not is_inside:
                 with self.database.transaction() as transaction:       # it has read nothing, and meets nobody
                     getattr(transaction.kv, method)(*arguments)
-                    self.receipts.take(transaction, is_all=False, answer=("done", None))
-                return "done", None
+                    self.receipts.take(transaction, is_all=False, answer=Done().wire())
+                return Done()
         if method == "snapshot":
             number = next(self._numbers)
             self._snapshots[number] = snapshot = self.database.kv.snapshot_at(*arguments)
-            return "done", [number, snapshot.timestamp]
+            return Done([number, snapshot.timestamp])
         if method in _OF_TRANSACTION:
             key, timeout_s = arguments
-            return "done", self._open().kv.get_for_update(key, timeout_s=timeout_s)
+            return Done(self._open().kv.get_for_update(key, timeout_s=timeout_s))
         return self._read(self._open().kv if is_inside else self.database.kv, method, arguments)
 
     def call_snapshot(self, number: int, method: str, *arguments: Any) -> Answer:
@@ -364,7 +358,7 @@ class Calls(SessionCalls):
 
     def _read(self, target: Any, method: str, arguments: tuple[Any, ...]) -> Answer:
         result = getattr(target, method)(*arguments)
-        return self._pages(iter(result)) if method == "scan" else ("done", result)
+        return self._pages(iter(result)) if method == "scan" else Done(result)
 
     # ---------------------------------------------------------------- subscriptions
 
@@ -372,11 +366,11 @@ class Calls(SessionCalls):
         stream = opened(self.database, self.session, kind, arguments)
         number = next(self._numbers)
         self._streams[number] = stream
-        return "done", number, stream.about
+        return Subscribed(number, stream.about)
 
     def call_item(self, number: int, timeout_s: float) -> Answer:
         """The next item of a subscription, or none after the timeout; and whether the subscription has ended."""
-        return "item", *self._streams[number].item(timeout_s)
+        return Item(*self._streams[number].item(timeout_s))
 
     # ---------------------------------------------------------------- the database
 
@@ -385,14 +379,15 @@ class Calls(SessionCalls):
         if least is None:
             raise InvalidArgument(f"there is no method {method!r} of databases here")
         self.session.require(least, method)
-        return "done", getattr(self.database, method)(*arguments)
+        return Done(getattr(self.database, method)(*arguments))
 
     def call_timestamp(self) -> Answer:
         _ = self.session
-        return "done", self.database.timestamp
+        return Done(self.database.timestamp)
 
     def call_load(self, table: str, data: bytes, columns: list[str] | None, schema: str) -> Answer:
         """`data`: an Arrow stream."""
         import pyarrow as pa
+
         from phantomdb.core.query.transfer.load import load
-        return "done", load(self.session, table, pa.ipc.open_stream(data), columns, schema=schema)
+        return Done(load(self.session, table, pa.ipc.open_stream(data), columns, schema=schema))

@@ -14,20 +14,20 @@ from contextlib import suppress
 from queue import SimpleQueue
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.client.errors import described
 from phantomdb.core._ext.storage.transaction import finish_commits
+from phantomdb.protocol.answers import Failure, Rows
+from phantomdb.protocol.errors import described
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.engine import Engine
     from phantomdb.core._ext.storage.replication import Replica
     from phantomdb.core._ext.storage.transaction import TransactionCore
-    from phantomdb.core._ext.wire.quick_answers import QuickAnswers
     from phantomdb.core.query.fast.statements import FastChange
     from phantomdb.core.query.session import Session
+    from phantomdb.protocol._ext.quick_answers import QuickAnswers
 
 ALONE_ROUNDS = 20                        # polls with one active client, after which it counts as the only one
 
-Answer = list[Any]
 Begun = tuple[tuple[int, int], tuple["QuickAnswers", Any, Any, bytes]]  # the connection, the call, its answer
 
 
@@ -46,8 +46,8 @@ class DeferredCommit:
         return self.transaction is not None
 
 
-def run_deferred(session: Session, change: FastChange, parameters: list[Any]) -> tuple[Answer, TransactionCore] | None:
-    """A change's answer, without the call's number, and the transaction that must be committed before it is sent. None:
+def run_deferred(session: Session, change: FastChange, parameters: list[Any]) -> tuple[Rows, TransactionCore] | None:
+    """A change's answer, and the transaction that must be committed before it is sent. None:
     use the general path; nothing has happened."""
     session.commits = commits = DeferredCommit()
     try:
@@ -57,7 +57,7 @@ def run_deferred(session: Session, change: FastChange, parameters: list[Any]) ->
     if result is None or commits.transaction is None:
         return None
     rows = result.fetchall() if result.has_rows else None
-    return ["rows", None, None, rows, result.tag, result.row_count, None, (), 0, None], commits.transaction
+    return Rows(None, None, rows, result.tag, result.row_count), commits.transaction
 
 
 class Changes:
@@ -135,7 +135,7 @@ class Changes:
             error = described(failure)
         for _, (quick, peer, number, message) in begun:
             if error is not None:
-                peer.finish(peer.written([number, "error", error]))
+                peer.finish(peer.written([number, *Failure(error).wire()]))
             elif not quick.finish(message):
                 peer.finish(message)
 

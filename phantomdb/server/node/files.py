@@ -12,16 +12,16 @@ import tempfile
 from collections.abc import Iterator
 from typing import IO, TYPE_CHECKING, Any
 
-from phantomdb.client.errors import FileLost
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
 from phantomdb.core.roles import Role
+from phantomdb.protocol.answers import Answer, Copied, Done, Imported
+from phantomdb.protocol.errors import FileLost
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
 
 FILES_MAX = 10                           # of one connection at a time
 DOWNLOADED_BYTES_MAX = 256 << 20         # per call, like the limit of a client's message
-Answer = tuple[Any, ...]
 
 
 class FileCalls:
@@ -85,7 +85,7 @@ class FileCalls:
         else:
             file = self._file(number)
         file.write(data)
-        return "done", number
+        return Done(number)
 
     def call_download(self, number: int, size: int) -> Answer:
         """The next bytes; fewer than `size` means the end."""
@@ -94,15 +94,15 @@ class FileCalls:
         data = self._file(number).read(size)
         if len(data) < size:
             self._files.pop(number).close()
-        return "done", data
+        return Done(data)
 
     def call_copy(self, text: str, parameters: Any, key: int | str | None, number: int | None) -> Answer:
-        """COPY FROM with a file that was uploaded, COPY TO without: ("done", row count, a file to download)"""
+        """COPY FROM with a file that was uploaded, COPY TO without."""
         if number is not None:
             with self._uploaded(number) as file:
-                return "done", self._copied(text, parameters, key, file), None
+                return Copied(self._copied(text, parameters, key, file), None)
         with self._written() as (download, file):
-            return "done", self._copied(text, parameters, key, file), download
+            return Copied(self._copied(text, parameters, key, file), download)
 
     def _copied(self, text: str, parameters: Any, key: int | str | None, file: IO[bytes]) -> int:
         """`key` is the file's place among the parameters; None puts it last, as STDIN or STDOUT."""
@@ -116,8 +116,7 @@ class FileCalls:
         return count
 
     def call_import(self, number: int, job: dict[str, Any]) -> Answer:
-        """Like `phantomdb import`: ("done", rows, refused rows, the statement that created the table, its name, what
-        was guessed, the first rows of a dry run)"""
+        """Like `phantomdb import`."""
         from phantomdb.core.query.transfer.importing import Import, Importer, Quiet
         from phantomdb.core.query.transfer.names import Name
         from phantomdb.core.query.transfer.source import Form
@@ -125,14 +124,14 @@ class FileCalls:
             path = f"/proc/self/fd/{file.fileno()}"
             task = Import(**{**job, "path": path, "form": Form(**job["form"]), "name": Name(*job["name"])})
             done = Importer(self._frontend("sql"), task, Quiet).run()
-        return "done", done.rows, done.refused, done.created, [task.name.schema, task.name.name], list(
-            done.notes), done.shown
+        return Imported(done.rows, done.refused, done.created, [task.name.schema, task.name.name], list(done.notes),
+                        done.shown)
 
     def call_export(self, what: str, form: dict[str, Any]) -> Answer:
-        """A table or a query, as `phantomdb export`: ("done", rows, a file to download)"""
+        """A table or a query, as `phantomdb export`."""
         from phantomdb.core.query.transfer.export import write
         from phantomdb.core.query.transfer.files import FileFormat
         from phantomdb.core.query.transfer.names import selection
         sql = self._frontend("sql")
         with self._written() as (number, file):
-            return "done", sql.stream(selection(sql, what), lambda rows: write(rows, file, FileFormat(**form))), number
+            return Copied(sql.stream(selection(sql, what), lambda rows: write(rows, file, FileFormat(**form))), number)

@@ -11,19 +11,19 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from phantomdb.client.errors import ConnectionLost, Unauthorized
-from phantomdb.client.link import is_far
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.roles import Role
+from phantomdb.protocol.errors import ConnectionLost, Unauthorized
+from phantomdb.protocol.sockets import is_far
 
 if TYPE_CHECKING:
-    from phantomdb.client import curve
+    from phantomdb.protocol import curve
     from phantomdb.server.keys import Key, KeyRing
 
 
 def secret_of(file: Path) -> bytes:
     """The server's secret key, created if there is none. Raises CorruptionError or OSError."""
-    from phantomdb.client import curve
+    from phantomdb.protocol import curve
     if not file.exists():
         fresh = file.with_name(f"{file.name}.{os.getpid()}.tmp")
         with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="ascii") as target:
@@ -42,7 +42,7 @@ def secret_of(file: Path) -> bytes:
 
 def public_of(secret: bytes) -> str:
     """The public key, as clients write it in their URLs."""
-    from phantomdb.client import curve
+    from phantomdb.protocol import curve
     return curve.written(curve.public_key(secret))
 
 
@@ -72,7 +72,7 @@ class Gate:
         return b"CURVE" if is_far or requested == b"CURVE" else b"NULL"
 
     def handshake(self) -> curve.Server:
-        from phantomdb.client import curve
+        from phantomdb.protocol import curve
         assert self._secret is not None
         return curve.Server(self._secret)
 

@@ -19,11 +19,11 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.client.frames import is_greeting
-from phantomdb.client.link import ask_whether_alive
 from phantomdb.core._ext.storage.files import forbid_disk_reads
-from phantomdb.core._ext.wire.zmtp import Frames
 from phantomdb.core.errors import PhantomError
+from phantomdb.protocol._ext.zmtp import Frames
+from phantomdb.protocol.frames import is_greeting
+from phantomdb.protocol.sockets import ask_whether_alive
 from phantomdb.server.node import gate
 from phantomdb.server.node.gate import Gate
 from phantomdb.server.node.peer import Peer
@@ -36,8 +36,8 @@ if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.server.cluster.home import Home
     from phantomdb.server.keys import KeyRing
-    from phantomdb.server.node.wire_relay import WireRelay
     from phantomdb.server.node.wire_peer import WirePeer
+    from phantomdb.server.node.wire_relay import WireRelay
 
 STRANGER_BYTES_MAX = 1 << 16             # of a message before hello
 STRANGER_S = 10.0                        # the time to say hello

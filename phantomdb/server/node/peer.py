@@ -8,22 +8,22 @@ import threading
 from collections import deque
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.client import frames
-from phantomdb.client.errors import described
-from phantomdb.client.values import codec, packed, unpacked
-from phantomdb.core._ext.wire.quick_answers import QuickAnswers
-from phantomdb.core._ext.wire.zmtp import Frames
 from phantomdb.core.errors import CorruptionError, LimitExceeded
+from phantomdb.protocol import frames
+from phantomdb.protocol._ext.quick_answers import QuickAnswers
+from phantomdb.protocol._ext.zmtp import Frames
+from phantomdb.protocol.answers import MESSAGE_BYTES_MAX, Failure
+from phantomdb.protocol.errors import described
+from phantomdb.protocol.values import codec, packed, unpacked
 from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.sending import UNREAD_BYTES, Sender
 
 if TYPE_CHECKING:
     import socket
 
-    from phantomdb.client import curve
+    from phantomdb.protocol import curve
     from phantomdb.server.node.server_state import ServerState
 
-MESSAGE_BYTES_MAX = 256 << 20
 WAITING_MAX = 10_000                     # calls that a client may send without waiting for answers
 WAITING_BYTES = 64 << 20                 # of such calls; beyond it reading pauses until half of them have run
 
@@ -236,7 +236,7 @@ class Peer(Sender):
         try:
             data = packed(answer)
         except Exception as error:           # noqa: BLE001 - the client must get an answer, and later ones wait for it
-            data = packed([answer[0], "error", described(error)])
+            data = packed([answer[0], *Failure(described(error)).wire()])
         return data
 
     # ---------------------------------------------------------------- the end

@@ -13,20 +13,20 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.client.values import codec
 from phantomdb.core._ext.rows.document_rows import STALE
-from phantomdb.core._ext.wire.quick_changes import QuickChanges
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement, RangeRead
+from phantomdb.protocol._ext.quick_changes import QuickChanges
+from phantomdb.protocol.answers import Answer, Done, Rows, Wire
+from phantomdb.protocol.values import codec
 from phantomdb.server.node.changes import run_deferred
 from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.wire.quick_answers import QuickAnswers
+    from phantomdb.protocol._ext.quick_answers import QuickAnswers
     from phantomdb.server.node.changes import Changes
     from phantomdb.server.node.session_calls import SessionCalls
 
-Answer = tuple[Any, ...]
 _CONTROL = frozenset(("BEGIN", "COMMIT", "ROLLBACK"))
 
 
@@ -77,15 +77,15 @@ class QuickCalls:
 
     # ---------------------------------------------------------------- statements: (number of the call, parameters)
 
-    def _inside(self, fast: FastStatement, _number: Any, parameters: list[Any]) -> Answer | None:
+    def _inside(self, fast: FastStatement, _number: Any, parameters: list[Any]) -> Wire | None:
         """In a transaction."""
         result = fast.run(self._calls.inner or self._calls.session, parameters)
         if result is None:
             return None
         rows = result.fetchall() if result.has_rows else None
-        return "rows", None, None, rows, result.tag, result.row_count, None, (), self._answers.state, None
+        return Rows(None, None, rows, result.tag, result.row_count, state=self._answers.state).wire()
 
-    def _change(self, change: FastChange, number: Any, parameters: list[Any]) -> Answer | bool | None:
+    def _change(self, change: FastChange, number: Any, parameters: list[Any]) -> Wire | bool | None:
         """True: the answer comes as soon as the disk has the change."""
         if self._answers.is_inside:
             return self._inside(change, number, parameters)
@@ -93,10 +93,10 @@ class QuickCalls:
         if begun is None:
             return None
         answer, transaction = begun
-        answer[8] = self._answers.state
-        return self._changes.begin(number, transaction, answer)
+        answer.state = self._answers.state
+        return self._changes.begin(number, transaction, answer.wire())
 
-    def _control(self, text: str, _number: Any, _parameters: list[Any]) -> Answer | None:
+    def _control(self, text: str, _number: Any, _parameters: list[Any]) -> Wire | None:
         """BEGIN, and the end of a transaction that has changed nothing."""
         session = self._calls.session
         if self._calls.inner is not None or session.is_failed or (session.rows is None) != (text == "BEGIN") or (
@@ -109,40 +109,40 @@ class QuickCalls:
                 session.rollback()
             raise
         self.settle()
-        return ("rows", None, None, None, result.tag, result.row_count, None, list(self._calls.sql.notices),
-                self._answers.state, None)
+        return Rows(None, None, None, result.tag, result.row_count, notices=list(self._calls.sql.notices),
+                    state=self._answers.state).wire()
 
     # ---------------------------------------------------------------- other calls: (number, arguments)
 
     def _documents(self, _number: Any, collection: Any, method: str, arguments: list[Any], named: dict[str, Any]
-                   ) -> Answer | None:
+                   ) -> Wire | None:
         cached = self._calls.collections.get(collection)
         if self._answers.is_inside or method != "find_one" or cached is None or named or len(arguments) != 1 or (
                 type(arguments[0]) is not dict):
             return None
         document = cached._runner.find_by_id(arguments[0])
-        return None if document is STALE else ("done", document)
+        return None if document is STALE else (Done.status, document)
 
     def _begin(self, _number: Any, isolation: str = "serializable", turn: int | None = None, holds: bool = False
-               ) -> Answer | None:
+               ) -> Wire | None:
         return None if turn is not None or holds or self._answers.is_inside else self._settled(
             lambda: self._calls.call_begin(isolation))
 
-    def _commit(self, _number: Any) -> Answer | None:
+    def _commit(self, _number: Any) -> Wire | None:
         """Commits only a transaction that has changed nothing."""
         return None if self._has_changed() else self._settled(self._calls.call_commit)
 
-    def _rollback(self, _number: Any) -> Answer | None:
+    def _rollback(self, _number: Any) -> Wire | None:
         return None if self._has_changed() else self._settled(self._calls.call_rollback)
 
-    def _mark(self, _number: Any) -> Answer | None:
-        return None if self._calls.inner is None else self._calls.call_mark()
+    def _mark(self, _number: Any) -> Wire | None:
+        return None if self._calls.inner is None else self._calls.call_mark().wire()
 
     def _has_changed(self) -> bool:
         transaction = self._calls.transaction
         return transaction is None or transaction.core.write_count > 0
 
-    def _settled(self, call: Callable[[], Answer]) -> Answer:
+    def _settled(self, call: Callable[[], Answer]) -> Wire:
         answer = call()
         self.settle()
-        return answer
+        return answer.wire()

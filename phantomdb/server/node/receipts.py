@@ -21,20 +21,19 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import msgpack
 
-from phantomdb.client.errors import AnswerLost
-from phantomdb.client.values import packed, unpacked
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
 from phantomdb.core.storage.transactions import Tries
+from phantomdb.protocol.answers import Documents, Rows, Wire
+from phantomdb.protocol.errors import AnswerLost
+from phantomdb.protocol.values import packed, unpacked
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.database import Database
     from phantomdb.core.query.session import Session
     from phantomdb.core.storage.transactions import KeyTransaction
-
-Answer = tuple[Any, ...]
 
 PREFIX = 0x72                            # b"r", of their keys in the store
 SESSION_BYTES = 16
@@ -44,7 +43,6 @@ KEPT_S = 24 * 3600
 SWEEP_S = 3600                           # between removals of old receipts
 SWEPT = 1000                             # rows in one transaction
 RETRY_TIMEOUT_S = 10.0                   # the same as for a single statement
-_REST = {"rows": 6, "documents": 2}      # where an answer has the number of its remaining pages
 FENCE_TIMEOUT_S = 30.0                   # for the call of an earlier connection to end
 
 
@@ -57,7 +55,7 @@ class Receipts:
             raise InvalidArgument(f"a session is {SESSION_BYTES} bytes, and has a window of 1 to {WINDOW_MAX} calls")
         self._database, self._session, self._identity, self._window = database, session, identity, window
         keys = KeySpace(database.store.engine, PREFIX)
-        self._answers: dict[int, Answer | None] = {
+        self._answers: dict[int, Wire | None] = {
             number: answer if answer is None else tuple(answer)
             for slot in range(window) if (row := keys.get(self._key(slot))) is not None
             for number, _, answer in [unpacked(row)]}
@@ -69,7 +67,7 @@ class Receipts:
     def _key(self, number: int) -> bytes:
         return self._identity + bytes((number % self._window,))
 
-    def run(self, number: int, work: Callable[[], Answer], failed: Callable[[BaseException], Answer]) -> Answer:
+    def run(self, number: int, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]) -> Wire:
         """Run a call, or return its stored answer; `failed` turns an error into an answer. Raises the errors of `work`
         if nothing was committed, and AnswerLost if the call was done but its answer is not stored."""
         if number in self._answers:
@@ -88,7 +86,7 @@ class Receipts:
         finally:
             self._session.commits = None
 
-    def _once(self, work: Callable[[], Answer], failed: Callable[[BaseException], Answer]) -> Answer:
+    def _once(self, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]) -> Wire:
         self._is_split, self._conflict = False, None
         try:
             answer = work()
@@ -126,7 +124,7 @@ class Receipts:
         TransactionKeySpace(_core(transaction), PREFIX).put(self._key(self._number), b"\x93" + head[1:] + answer)
 
     @property
-    def session_state(self) -> tuple[bytes, int, dict[int, Answer | None]]:
+    def session_state(self) -> tuple[bytes, int, dict[int, Wire | None]]:
         """For QuickChanges, which writes receipts itself."""
         return self._identity, self._window, self._answers
 
@@ -138,7 +136,7 @@ class Receipts:
             self._commit(None)
 
     def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool,
-             answer: Answer | None = None) -> bool:
+             answer: Wire | None = None) -> bool:
         """Pass `answer` if it is already known."""
         if not _core(transaction).write_count:
             return False
@@ -164,19 +162,27 @@ class TokenReceipt:
         """A transaction begins: nothing to do."""
 
     def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool,
-             answer: Answer | None = None) -> bool:
+             answer: Wire | None = None) -> bool:
         """Called before the commit. Returns False, so the caller commits."""
         if _core(transaction).write_count:
             TransactionKeySpace(_core(transaction), PREFIX).put(self._key, packed([0, int(time.time()), None]))
         return False
 
 
-def _repeated(answer: Answer | None) -> Answer:
+def _repeated(answer: Wire | None) -> Wire:
     """A stored answer without the numbers that belonged to the earlier connection, those of the remaining pages and of
     the statement. Raises AnswerLost if there were remaining pages."""
-    if answer is None or (answer[0] in ("rows", "documents") and answer[_REST[answer[0]]] is not None):
+    if answer is None:
         raise AnswerLost
-    return (*answer[:8], 0, None) if answer[0] == "rows" else answer
+    status, *fields = answer
+    if status not in (Rows.status, Documents.status):
+        return answer
+    paged = Rows(*fields) if status == Rows.status else Documents(*fields)
+    if paged.rest is not None:
+        raise AnswerLost
+    if isinstance(paged, Rows):
+        paged.state, paged.statement, paged.settings = 0, None, None
+    return paged.wire()
 
 
 def _head(row: bytes) -> tuple[int, int]:

@@ -3,11 +3,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.client.errors import Unauthorized
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import InvalidArgument, TransactionClosed
 from phantomdb.core.query.cancellation import Cancellation
-from phantomdb.server.node.files import Answer, FileCalls
+from phantomdb.protocol.answers import Answer, Done, State
+from phantomdb.protocol.errors import Unauthorized
+from phantomdb.server.node.files import FileCalls
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
@@ -16,6 +17,8 @@ if TYPE_CHECKING:
     from phantomdb.server.node.receipts import Receipts
 
 COLLECTIONS_MAX = 1000                   # cached by one connection
+# Plain numbers, because operators of enums are slow.
+_IN_TRANSACTION, _FAILED, _HOLDS_STATE = State.IN_TRANSACTION.value, State.FAILED.value, State.HOLDS_STATE.value
 
 
 class SessionCalls(FileCalls):
@@ -47,13 +50,12 @@ class SessionCalls(FileCalls):
 
     @property
     def state(self) -> int:
-        """1: in a transaction that BEGIN started. 2: a statement failed in it, so it can only be rolled back. Plus 4 if
-        the session has state that a new session would lack."""
+        """The number of the session's State."""
         session = self._session
         if session is None:
             return 0
-        return (1 + session.is_failed if session.in_transaction else 0) + 4 * (
-            session.holds_state or bool(self.sql.prepared))
+        return (0 if not session.in_transaction else _FAILED if session.is_failed else _IN_TRANSACTION) | (
+            _HOLDS_STATE if session.holds_state or self.sql.prepared else 0)
 
     # ---------------------------------------------------------------- transactions
 
@@ -76,27 +78,27 @@ class SessionCalls(FileCalls):
                 raise
         if holds:
             transaction._begin_holding()
-        return "done", transaction.snapshot_timestamp
+        return Done(transaction.snapshot_timestamp)
 
     def call_commit(self) -> Answer:
         transaction, self.transaction = self._open(), None
         if self.receipts is not None:
             self.receipts.take(transaction, is_all=False)
-        return "done", transaction.commit()
+        return Done(transaction.commit())
 
     def call_rollback(self) -> Answer:
         transaction, self.transaction = self.transaction, None
         if transaction is not None:
             transaction.rollback()
-        return "done", None
+        return Done()
 
     def call_mark(self) -> Answer:
         """Set the mark of a savepoint."""
-        return "done", self._open().core.mark()
+        return Done(self._open().core.mark())
 
     def call_rollback_to(self, mark: int) -> Answer:
         self._open().core.rollback_to(mark)
-        return "done", None
+        return Done()
 
     def _open(self) -> Transaction:
         if self.transaction is None:

@@ -18,10 +18,10 @@ LINGER_S = 60.0
 def main() -> None:
     folder = sys.argv[1]
     linger_s = float(os.environ.get("PHANTOMDB_LINGER_S", LINGER_S))
-    from phantomdb.client.errors import described
-    from phantomdb.client.folder import SOCKET_NAME
     from phantomdb.core.database import Database
     from phantomdb.core.options import Options
+    from phantomdb.protocol.errors import described
+    from phantomdb.protocol.sockets import SOCKET_NAME
     from phantomdb.server.listening import take_all_files
     from phantomdb.server.node.loop import NodeServer
     take_all_files()
@@ -58,8 +58,8 @@ def removed_at_end(path: str) -> Iterator[None]:
 
 def listening(path: str) -> socket.socket:
     """The caller must hold the database's lock. Raises StorageError, since not every file system supports sockets."""
-    from phantomdb.client.folder import short
     from phantomdb.core.errors import StorageError
+    from phantomdb.protocol.sockets import short
     listener = socket.socket(socket.AF_UNIX)
     try:
         with contextlib.suppress(FileNotFoundError):

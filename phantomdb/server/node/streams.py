@@ -6,8 +6,8 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.client.types import type_to_wire
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.protocol.types import type_to_wire
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database

@@ -6,9 +6,9 @@ from collections.abc import Callable
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.client.errors import Unauthorized
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.roles import Role
+from phantomdb.protocol.errors import Unauthorized
 from phantomdb.server.node.receipts import SESSION_BYTES, Receipts
 from phantomdb.server.node.sending import RECEIVED_BYTES, UNREAD_BYTES, Sender
 

@@ -9,7 +9,7 @@ import socket
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from phantomdb.client.link import CONNECT_TIMEOUT_S
+from phantomdb.protocol.link import CONNECT_TIMEOUT_S
 from phantomdb.server.node.sending import RECEIVED_BYTES, Sender
 
 if TYPE_CHECKING:

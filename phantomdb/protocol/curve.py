@@ -18,8 +18,8 @@ import binascii
 import os
 from typing import TYPE_CHECKING
 
-from phantomdb.client import frames
 from phantomdb.core.errors import CorruptionError, InvalidArgument, PhantomError
+from phantomdb.protocol import frames
 
 if TYPE_CHECKING:
     from collections.abc import Callable

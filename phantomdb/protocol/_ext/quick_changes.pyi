@@ -3,8 +3,8 @@ from typing import Any, TypeAlias
 
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transaction import TransactionCore
-from phantomdb.core._ext.wire.messagepack import Codec
-from phantomdb.core._ext.wire.quick_answers import QuickAnswers
+from phantomdb.protocol._ext.messagepack import Codec
+from phantomdb.protocol._ext.quick_answers import QuickAnswers
 
 _Begun: TypeAlias = tuple[tuple[int, int], tuple[QuickAnswers, Any, Any, bytes]]
 
@@ -25,6 +25,6 @@ class QuickChanges:
     def key_value(self, number: Any, method: str, key: bytes, value: bytes | None = None
                   ) -> tuple[str, bytes | None] | bool | None:
         """get, put and delete, as a call of QuickAnswers."""
-    def begin(self, number: Any, transaction: TransactionCore, answer: list[Any]) -> bool | None:
+    def begin(self, number: Any, transaction: TransactionCore, answer: tuple[Any, ...]) -> bool | None:
         """Commits this transaction for a call, as a call of QuickAnswers; `answer`: the items after the call's number.
         None: the transaction is rolled back."""

@@ -3,7 +3,7 @@
     greeting (64 bytes) ->  <- greeting      READY ->  <- READY      then messages, and PING now and then
 
 A message has one frame: flags, length, body. libzmq passes each message through its own threads, which takes most of a
-round trip; a plain socket avoids that. This module has the handshake; messages are in core/_ext/wire/zmtp.pyx.
+round trip; a plain socket avoids that. This module has the handshake; messages are in _ext/zmtp.pyx.
 """
 from __future__ import annotations
 

@@ -24,14 +24,14 @@ from decimal import Decimal
 from typing import Any
 from uuid import UUID
 
-from phantomdb.core._ext.wire.messagepack import Codec, Extension
-from phantomdb.client.errors import NotSendable
 from phantomdb.core.errors import CorruptionError
+from phantomdb.core.query.errors import DatetimeOutOfRange
 from phantomdb.core.query.values.infinite import infinite
 from phantomdb.core.query.values.moments import is_infinite
-from phantomdb.core.query.errors import DatetimeOutOfRange
 from phantomdb.core.query.values.parameters import foreign
 from phantomdb.core.values import JSON_NULL, Interval, JsonNull
+from phantomdb.protocol._ext.messagepack import Codec, Extension
+from phantomdb.protocol.errors import NotSendable
 
 DECIMAL, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, UUID_BYTES, NULL_OF_JSON, LARGE_INT, OBJECT_ID, BSON, OBJECT = \
     range(1, 13)

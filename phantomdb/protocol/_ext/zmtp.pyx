@@ -1,7 +1,6 @@
 """ZeroMQ's wire protocol (ZMTP 3.1, RFC 37), as far as messages are concerned: flags, length, body.
 
-The greeting and the commands are in phantomdb/client/frames.py. For one thread at a time; waiting for a socket releases
-the GIL.
+The greeting and the commands are in ../frames.py. For one thread at a time; waiting for a socket releases the GIL.
 """
 from cpython.buffer cimport PyBUF_SIMPLE, PyBuffer_Release, PyObject_GetBuffer
 from cpython.bytes cimport PyBytes_FromStringAndSize
@@ -11,8 +10,8 @@ from libc.stdint cimport uint8_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcmp, memmove
 
-from ..storage.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, fail, raise_status
-from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
+from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, fail, raise_status
+from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
 from .messagepack cimport Codec, take_list
 
 cdef extern from "<poll.h>" nogil:

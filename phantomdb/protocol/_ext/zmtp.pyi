@@ -2,7 +2,7 @@
 from collections.abc import Iterator
 from typing import Any
 
-from phantomdb.core._ext.wire.messagepack import Codec
+from phantomdb.protocol._ext.messagepack import Codec
 
 class Frames:
     """Parses what a peer sends, in pieces of any size. `answers`: the PONGs to send for its PINGs."""

@@ -13,11 +13,11 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free
 from libc.time cimport time
 
-from ..storage.engine cimport Engine, Validation
-from ..storage.keyspace cimport Payload, payload_add, read_key
-from ..storage.status cimport BUSY, CONFLICT, raise_status
-from ..storage.transaction cimport TransactionCore
-from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
+from phantomdb.core._ext.storage.engine cimport Engine, Validation
+from phantomdb.core._ext.storage.keyspace cimport Payload, payload_add, read_key
+from phantomdb.core._ext.storage.status cimport BUSY, CONFLICT, raise_status
+from phantomdb.core._ext.storage.transaction cimport TransactionCore
+from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
 from .messagepack cimport Codec, put_int, put_list
 from .quick_answers cimport QuickAnswers
 from .zmtp cimport begin_message, end_message
@@ -92,7 +92,7 @@ cdef class QuickChanges:
         self.expect((index, end_lsn), number, _DONE)
         return True
 
-    def begin(self, number, TransactionCore transaction not None, list answer not None):
+    def begin(self, number, TransactionCore transaction not None, tuple answer not None):
         cdef bytes data = self.packed(answer)
         if self.identity is not None:
             if type(number) is not int or number in self.earlier_answers:

@@ -10,8 +10,8 @@ from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcmp
 
-from ..storage.status cimport INVALID, NO_OFFSET, fail, raise_status
-from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
+from phantomdb.core._ext.storage.status cimport INVALID, NO_OFFSET, fail, raise_status
+from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
 from .messagepack cimport Codec, put_int, put_list, take_list
 from .zmtp cimport HEAD_BYTES_MAX, Frame, Frames, begin_message, end_message
 

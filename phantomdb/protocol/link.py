@@ -6,17 +6,15 @@ import socket
 import threading
 from typing import Any
 
-from phantomdb.client import frames
-from phantomdb.client.errors import ConnectionLost, Unauthorized
-from phantomdb.client.values import codec, packed
-from phantomdb.core._ext.wire.zmtp import Frames
+from phantomdb.protocol import frames
+from phantomdb.protocol._ext.zmtp import Frames
+from phantomdb.protocol.errors import ConnectionLost, Unauthorized
+from phantomdb.protocol.sockets import Address, ask_whether_alive, is_far, short, shown
+from phantomdb.protocol.values import codec, packed
 
 MESSAGE_BYTES_MAX = 1 << 32
 RECEIVED_BYTES = 1 << 18                 # at a time
 CONNECT_TIMEOUT_S = 10.0
-IDLE_S, PROBE_S, PROBES = 30, 10, 3      # TCP keepalive: idle time, interval and number of probes
-
-Address = tuple[str, int] | str          # or the path of a Unix socket
 _FAR = ("a connection to another machine has to be encrypted: phantomdb://KEY@host:port?server=..., with the key "
         "that phantomdb serve shows")
 
@@ -124,7 +122,7 @@ class SealedLink(Link):
         pass
 
     def _greeted(self, mechanism: bytes) -> None:
-        from phantomdb.client import curve
+        from phantomdb.protocol import curve
         if mechanism != self.mechanism:
             raise Unauthorized("this server has no key, and does not encrypt: leave ?server= out")
         handshake = curve.Client(self._server_key)
@@ -175,7 +173,6 @@ class SealedLink(Link):
 def _connected(address: Address) -> socket.socket:
     try:
         if isinstance(address, str):
-            from phantomdb.client.folder import short
             connection = socket.socket(socket.AF_UNIX)
             connection.settimeout(CONNECT_TIMEOUT_S)
             try:
@@ -202,23 +199,3 @@ def _lost(error: OSError, what: str = "") -> ConnectionLost:
             "phantomdb", "socket"):
         raise error
     return ConnectionLost(f"{what}{error}")
-
-
-def ask_whether_alive(connection: socket.socket) -> None:
-    """Set TCP_NODELAY, and keepalive so that a connection to a vanished machine ends."""
-    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    for name, value in (("TCP_KEEPIDLE", IDLE_S), ("TCP_KEEPINTVL", PROBE_S), ("TCP_KEEPCNT", PROBES)):
-        if hasattr(socket, name):                            # macOS calls the first one differently
-            connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
-
-
-def is_far(connection: socket.socket) -> bool:
-    """Whether the other end is another machine. Raises OSError if the connection has ended."""
-    from ipaddress import ip_address
-    address = ip_address(connection.getpeername()[0].partition("%")[0])
-    return not (getattr(address, "ipv4_mapped", None) or address).is_loopback
-
-
-def shown(address: Address) -> str:
-    return address if isinstance(address, str) else f"{address[0]}:{address[1]}"

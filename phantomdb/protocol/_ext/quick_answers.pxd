@@ -1,5 +1,5 @@
 # The calls of a server's connection that can be answered at once.
-from ..values.scalars cimport Buffer
+from phantomdb.core._ext.values.scalars cimport Buffer
 from .messagepack cimport Codec
 from .zmtp cimport Frame, Frames
 

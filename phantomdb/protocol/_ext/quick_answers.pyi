@@ -3,8 +3,8 @@ from collections.abc import Callable, Sized
 from threading import Lock
 from typing import Any, Protocol, TypeAlias
 
-from phantomdb.core._ext.wire.messagepack import Codec
-from phantomdb.core._ext.wire.zmtp import Frames
+from phantomdb.protocol._ext.messagepack import Codec
+from phantomdb.protocol._ext.zmtp import Frames
 
 _Call: TypeAlias = Callable[..., tuple[Any, ...] | bool | None]
 

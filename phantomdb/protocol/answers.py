@@ -1,0 +1,123 @@
+"""The answers to calls. On the wire an answer is a list: the call's number, a status, and the fields in their order.
+
+    [2, "page", [["cup"]], true]   <->   Page(items=[["cup"]], has_more=True)
+
+Several classes share the status "done", so the caller, who knows its call, chooses the class: `Copied.of(message)`.
+"""
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import IntFlag
+from typing import Any, ClassVar, Self
+
+from msgspec import Struct
+from msgspec.structs import astuple
+
+VERSION = 1                              # of the protocol
+MESSAGE_BYTES_MAX = 256 << 20            # of a call
+
+Wire = tuple[Any, ...]                   # an answer without the number of its call: the status and the fields
+
+
+class State(IntFlag):
+    """Of a connection's session, after a call."""
+
+    IDLE = 0
+    IN_TRANSACTION = 1                   # in one that BEGIN started
+    FAILED = 2                           # instead of IN_TRANSACTION: only ROLLBACK is possible
+    HOLDS_STATE = 4                      # a new session would lack its temporary objects, locks or cursors
+
+
+STATES = tuple(map(State, range(8)))     # by their numbers: calling an enum takes ten times as long
+
+
+class Answer(Struct):
+    status: ClassVar[str]
+
+    def wire(self) -> Wire:
+        return self.status, *astuple(self)
+
+    @classmethod
+    def of(cls, message: Sequence[Any]) -> Self:
+        """Of a whole message with this status. Fields that a newer server has appended are left out."""
+        return cls(*message[2:2 + len(cls.__struct_fields__)])
+
+
+class Failure(Answer):
+    """`error` is what errors.described() makes, and the session's "state"."""
+
+    status = "error"
+    error: dict[str, Any]
+
+
+class Done(Answer):
+    status = "done"
+    value: Any = None
+
+
+class Rows(Answer):
+    """The result of a statement."""
+
+    status = "rows"
+    names: list[str] | None              # None: there are no rows, or the columns are those of the last run
+    types: list[list[Any]] | None        # as types.py writes them
+    rows: Sequence[Any] | bytes | None   # the first page; bytes are an Arrow stream
+    tag: str
+    row_count: int
+    rest: int | None = None              # names the remaining pages
+    notices: Sequence[Any] = ()
+    state: int = 0                       # the number of a State
+    statement: int | None = None         # names the text in later calls
+    settings: dict[str, str] | None = None       # sent only if they have changed
+
+    def wire(self) -> Wire:
+        fields = astuple(self)
+        return "rows", *(fields[:-1] if self.settings is None else fields)
+
+
+class Documents(Answer):
+    """The first page of documents, or of keys and values."""
+
+    status = "documents"
+    documents: list[Any]
+    rest: int | None = None
+
+
+class Page(Answer):
+    status = "page"
+    items: Sequence[Any] | bytes
+    has_more: bool
+
+
+class Subscribed(Answer):
+    """`about` is [names, types] of a live query, or the token of a change stream."""
+
+    status = "done"
+    subscription: int
+    about: Any
+
+
+class Item(Answer):
+    """Of a subscription. `item` is None if none came in time."""
+
+    status = "item"
+    item: Any
+    is_last: bool
+
+
+class Copied(Answer):
+    """Of "copy" and "export". `file` is to be downloaded."""
+
+    status = "done"
+    row_count: int
+    file: int | None
+
+
+class Imported(Answer):
+    status = "done"
+    row_count: int
+    refused: Any                         # rows that could not be loaded
+    created: str | None                  # the CREATE TABLE of a new table
+    table: list[str | None]              # [schema, name]
+    notes: list[str]                     # what was guessed
+    shown: Any                           # the first rows of a dry run

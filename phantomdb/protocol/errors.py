@@ -1,0 +1,155 @@
+"""Errors as messages and back, so that a client raises the same phantomdb and PyMongo exceptions as the server.
+
+    {"code": "unique_violation", "message": ..., "sqlstate": "23505", "position": 15, "table": ..., "retry": false}
+"""
+from __future__ import annotations
+
+from functools import cache
+from typing import Any
+
+from phantomdb.core import errors
+from phantomdb.core.errors import NotLeader, PhantomError, RetryableConflict
+
+__all__ = ["AnswerLost", "CommitUnknown", "ConnectionLost", "FileLost", "NodeRemoved", "NotLeader", "NotSendable",
+           "NumberTaken", "TransactionLost", "Unauthorized", "described", "error_of"]
+
+# The fields of SQL errors. Document errors have `details` instead: what a MongoDB server would have answered.
+_DETAILS = ("position", "table", "column", "constraint", "detail", "errno", "leader")
+# Mistakes in arguments are Python's own errors.
+_PYTHON: dict[str, type[Exception]] = {
+    error.__name__: error for error in (TypeError, ValueError, OverflowError, NotImplementedError, LookupError,
+                                        KeyError, IndexError, AttributeError)}
+
+
+class NotSendable(TypeError):
+    """A value of a type that neither SQL nor documents support."""
+
+
+class Unauthorized(PhantomError):
+    code, advice = "unauthorized", "a key is needed: phantomdb://KEY@host:port; phantomdb keys add makes one"
+
+
+class ConnectionLost(PhantomError):
+    """The call changed nothing."""
+
+    code, retry, sqlstate = "connection_lost", True, "08006"
+    advice = "the server has closed the connection, or cannot be reached"
+
+
+class CommitUnknown(ConnectionLost, errors.CommitUnknown):
+    """It is unknown whether a call took effect: the server was lost and did not return in time. Once it is back,
+    outcome(id) tells."""
+
+    code, retry, sqlstate = "commit_unknown", False, "08007"
+    advice = "db.outcome(error.id) tells whether it was done, once the server is back"
+    id = ""
+
+
+class TransactionLost(RetryableConflict):
+    """The connection was lost in the middle of a transaction, which was rolled back. run() retries it."""
+
+    code = "transaction_lost"
+    advice = "the connection to the server was lost, and nothing of this transaction was applied: run it again"
+
+
+class NumberTaken(PhantomError):
+    """Another server has joined a cluster at the same moment."""
+
+    code, advice = "number_taken", "another server has joined under this number: start again with a new folder"
+
+
+class NodeRemoved(PhantomError):
+    """The node that asks is no longer a member of the cluster."""
+
+    code = "node_removed"
+    advice = ("this node was removed from its cluster, for good: a new, empty folder can join. Without "
+              "its file NODE the folder is a database of its own")
+
+
+class AnswerLost(PhantomError):
+    """A call has taken effect, and its answer was lost with the server."""
+
+    code = "answer_lost"
+    advice = "the call took effect, wholly or in part, but its answer was lost with the server's process"
+
+
+class FileLost(PhantomError):
+    """A file for COPY or import was lost with its connection, before anything was done with it."""
+
+    code, advice = "file_lost", "this connection has no such file: send it again"
+
+
+def described(error: BaseException) -> dict[str, Any]:
+    """The error as a message for the other side."""
+    # PyMongo appends the details to its messages.
+    message: dict[str, Any] = {"message": str(error).partition(", full error: ")[0]}
+    if isinstance(error, PhantomError):
+        message |= {"code": getattr(error, "phantom_code", error.code), "retry": error.retry}
+        if sqlstate := getattr(error, "sqlstate", None):
+            message["sqlstate"] = sqlstate
+        message |= {name: value for name in _DETAILS if (value := getattr(error, name, None)) is not None}
+        if number := getattr(error, "number", None):
+            message |= {"number": number, "name": getattr(error, "code_name", ""),
+                        "details": getattr(error, "details", None)}
+    elif theirs := [kind for kind in type(error).__mro__ if kind.__module__.startswith(("pymongo.", "bson."))]:
+        message |= {"code": f"pymongo.{theirs[0].__name__}", "details": getattr(error, "details", None)}
+    else:
+        builtin = next((name for name, kind in _PYTHON.items() if type(error) is kind), None)
+        message["code"] = f"python.{builtin}" if builtin else "internal"
+        if not builtin:
+            message["message"] = f"{type(error).__name__}: {error}"
+    return message
+
+
+def error_of(message: dict[str, Any]) -> Exception:
+    """The exception for a server's error message."""
+    code, text = message["code"], message["message"]
+    if code.startswith("python."):
+        return _PYTHON.get(code.removeprefix("python."), ValueError)(text)
+    if code.startswith("pymongo."):
+        return _of_pymongo(code.removeprefix("pymongo."), text, message.get("details"))
+    kind = _classes().get(code, PhantomError)
+    error = kind.__new__(kind)
+    if kind is PhantomError:                                 # a code of a newer server
+        error.code = code                                    # type: ignore[misc]
+    if "number" in message:
+        from pymongo.errors import OperationFailure
+        OperationFailure.__init__(error, text, message["number"], message["details"])    # type: ignore[arg-type]
+        if message["number"] != kind.number:                 # type: ignore[attr-defined]
+            error.number, error.code_name = message["number"], message["name"]           # type: ignore[attr-defined]
+    else:
+        Exception.__init__(error, text)
+    for name in ("path", "offset", *_DETAILS):
+        if name not in ("detail", "position", "table", "column", "constraint") or hasattr(kind, "sqlstate"):
+            setattr(error, name, message.get(name))
+    if not hasattr(kind, "sqlstate") and "sqlstate" in message:
+        error.sqlstate = message["sqlstate"]                 # type: ignore[attr-defined]
+    elif hasattr(kind, "sqlstate"):
+        error.is_placed = True                               # type: ignore[attr-defined]
+    return error
+
+
+def _of_pymongo(name: str, text: str, details: Any) -> Exception:
+    import bson.errors
+    import pymongo.errors
+    kind = getattr(pymongo.errors, name, getattr(bson.errors, name, None))
+    if name == "BulkWriteError" and details is not None:
+        return pymongo.errors.BulkWriteError(details)
+    return kind(text) if isinstance(kind, type) and issubclass(kind, Exception) else PhantomError(text)
+
+
+@cache
+def _classes() -> dict[str, type[PhantomError]]:
+    """All of our errors, by code."""
+    import phantomdb.core.query.errors
+    import phantomdb.frontends.document.errors  # noqa: F401 - defines some
+    by_code: dict[str, type[PhantomError]] = {}
+    waiting = [PhantomError]
+    while waiting:
+        kind = waiting.pop()
+        code = getattr(kind, "phantom_code", kind.code)
+        if isinstance(code, str) and not kind.__module__.startswith("phantomdb.server.") and (       # HTTP's errors
+                code not in by_code or ("code" in vars(kind) and issubclass(kind, by_code[code]))):
+            by_code[code] = kind
+        waiting += kind.__subclasses__()
+    return by_code
