@@ -12,13 +12,14 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_right
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import cached_property
 from typing import Any
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.text import sql_text
+from phantomdb.core._ext.text.deep_calls import call_on_stack
 from phantomdb.core.query.errors import (
     CharacterNotInRepertoire,
     QueryError,
@@ -35,9 +36,25 @@ Node = dict[str, Any]
 _WORD = re.compile(r"[A-Za-z_]+")
 _SYSTEM_COLUMNS = re.compile(r"\b(ctid|xmax)\b", re.IGNORECASE)
 MAX_TEXT_CHARACTERS = 64 << 20
+# libpg_query writes its tree recursively and never looks at the stack. A level of the tree takes at least two
+# characters ("+1") and about a hundred bytes of stack; a short text fits into the stack of any thread.
+_SHORT_CHARACTERS = 4096
+_STACK_BYTES, _STACK_BYTES_PER_CHARACTER = 8 << 20, 256
 # The kinds of nodes that change rows, with their tags; the first words of definitions.
 CHANGES = {"InsertStmt": "INSERT", "UpdateStmt": "UPDATE", "DeleteStmt": "DELETE", "MergeStmt": "MERGE"}
 DEFINITIONS = {"CREATE", "ALTER", "DROP", "COMMENT", "TRUNCATE", "REFRESH", "REINDEX"}
+
+
+def parsed(parser: Callable[[str], list[Node]], text: str) -> list[Node]:
+    """Calls a function of pgparse so that no text overflows the stack. Raises its errors, and StatementTooComplex."""
+    try:
+        if len(text) <= _SHORT_CHARACTERS:
+            return parser(text)
+        return call_on_stack(_STACK_BYTES + _STACK_BYTES_PER_CHARACTER * len(text), parser, text)
+    except RecursionError:
+        raise StatementTooComplex("expressions and calls are nested too deep") from None
+    except MemoryError:
+        raise StatementTooComplex(f"there is no memory to parse a statement of {len(text)} characters") from None
 
 
 def part(node: Node) -> tuple[str, Node]:
@@ -114,17 +131,15 @@ class Statement:
         import pgparse
         grouped = long_sums.grouped(self._parsed.text)
         if grouped is not None:
-            with suppress(pgparse.PGQueryError, RecursionError):
-                trees = pgparse.parse(grouped[0])
+            with suppress(pgparse.PGQueryError, StatementTooComplex):
+                trees = parsed(pgparse.parse, grouped[0])
                 long_sums.put_back(trees, grouped[1])
                 if len(trees) == 1:
                     return trees[0]["stmt"]                  # type: ignore[no-any-return]
         try:
-            trees = pgparse.parse(self._parsed.text)
+            trees = parsed(pgparse.parse, self._parsed.text)
         except pgparse.PGQueryError as error:
             raise self._failure(error) from None
-        except RecursionError:
-            raise StatementTooComplex("expressions and calls are nested too deep") from None
         if len(trees) != 1:
             raise SyntaxFailure("one statement is expected here", position=self.start + 1)
         node: Node = trees[0]["stmt"]
@@ -189,7 +204,7 @@ class Statement:
         word = b"SELECT "
         padding = b" " * (start - len(word))                 # so that locations are those of the statement
         try:
-            query = pgparse.parse((padding + word + text).decode())[0]["stmt"]["SelectStmt"]
+            query = parsed(pgparse.parse, (padding + word + text).decode())[0]["stmt"]["SelectStmt"]
         except pgparse.PGQueryError as error:
             raise SyntaxFailure(f"AS OF SYSTEM TIME takes one moment: {error.message}",
                                 position=self.position(start)) from None
