@@ -13,6 +13,7 @@ from libc.stddef cimport size_t
 
 from .files cimport (OPEN_CREATE, OPEN_WRITE, FileSystemHandle, file_allocate, file_close, file_map, file_size,
                       file_truncate, fs_open, fs_rename, fs_sync_dir, fs_unlink)
+from .interpreter cimport PyThreadState, release_gil, restore_gil
 from .platform cimport mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock
 from .status cimport INVALID, NO_MEMORY, NO_OFFSET, ErrorDetail, error_detail, fail
 
@@ -20,12 +21,6 @@ cdef extern from "string.h" nogil:
     char *strdup(const char *text) noexcept
 cdef extern from "stdio.h" nogil:
     int snprintf(char *out, size_t size, const char *format, ...) noexcept
-cdef extern from "Python.h" nogil:
-    ctypedef struct PyThreadState:
-        pass
-    int PyGILState_Check() noexcept
-    PyThreadState *PyEval_SaveThread() noexcept
-    void PyEval_RestoreThread(PyThreadState *state) noexcept
 
 
 cdef int log_path(const char *directory, uint64_t number, char *out) noexcept nogil:
@@ -61,12 +56,9 @@ cdef void segments_lock(SegmentPool *pool) noexcept nogil:
     cdef PyThreadState *state
     if mutex_trylock(&pool.mutex):
         return
-    if not PyGILState_Check():
-        mutex_lock(&pool.mutex)
-        return
-    state = PyEval_SaveThread()
+    state = release_gil()
     mutex_lock(&pool.mutex)
-    PyEval_RestoreThread(state)
+    restore_gil(state)
 
 
 cdef void segments_unlock(SegmentPool *pool) noexcept nogil:
