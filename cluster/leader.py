@@ -23,7 +23,7 @@ class Leader:
     def __init__(self, raft: RaftState, now: float) -> None:
         self.raft = raft
         self.log = raft.log
-        self.trail = raft.trail
+        self.term_index = raft.term_index
         settings = raft.settings
         self.rounds = Rounds(settings.election_min_s * LEASE_SHARE if settings.lease_reads else 0)
         self.next_round = now
@@ -34,9 +34,9 @@ class Leader:
         self.committed_written = self.log.written
         self.synced, self.hangs_s = self.log.synced, 0.0     # how long its own disk has made no progress
         self.ticked = now
-        self.heir = 0                                        # the replica that is to take over
-        self.heir_until = 0.0
-        self.heir_told = False
+        self.transferee = 0                                  # the replica that is to take over
+        self.transfer_until = 0.0
+        self.has_sent_take_over = False
         # An entry of its own term comes first. Only its commit proves that all earlier entries are committed, so until
         # then the leader does not commit, serve reads or change members.
         self.first = self._mark(raft.members, now)
@@ -45,8 +45,8 @@ class Leader:
 
     def _mark(self, members: Members, now: float) -> int:
         before, index = self.log.lead(self.raft.term, members)
-        self.trail.newest.last = before
-        self.trail.add(Section(index, self.raft.term, members, index))
+        self.term_index.newest.last = before
+        self.term_index.add(Section(index, self.raft.term, members, index))
         self.peers = {replica: self.peers.get(replica) or Peer(replica, before, now)
                       for replica in members.all if replica != self.raft.replica}
         self._grow()
@@ -56,7 +56,7 @@ class Leader:
         """Take note of what commits have appended since the last turn."""
         last, written = self.log.last, self.log.written      # in this order: `written` has to cover `last`
         if last > (self.uncommitted[-1][0] if self.uncommitted else self.raft.committed):
-            self.trail.newest.last = last
+            self.term_index.newest.last = last
             self.syncing.append((last, written))
             self.uncommitted.append((last, written))
 
@@ -81,8 +81,8 @@ class Leader:
 
     # ---- each turn -------------------------------------------------------------------------------
 
-    def tick(self, now: float) -> bool:
-        """Whether this replica may go on leading."""
+    def tick(self, now: float) -> str:
+        """Why this replica has to step down; empty if it goes on leading."""
         settings = self.raft.settings
         heard = self.raft.members.agreed(lambda replica: self._heard(replica, now))
         # Time for which this replica itself was stalled does not count against its disk.
@@ -91,9 +91,9 @@ class Leader:
         self.hangs_s = self.hangs_s + elapsed if synced == self.synced < self.log.written else 0.0
         self.synced = synced
         if self.hangs_s > settings.election_max_s:
-            self.bow_out()                                   # or the others would wait for this live process
-            return False
-        return now - heard <= settings.election_max_s
+            self.step_down()                                 # or the others would wait for this live process
+            return f"its disk has synced nothing for {self.hangs_s:.1f} s"
+        return f"no majority has answered for {now - heard:.1f} s" if now - heard > settings.election_max_s else ""
 
     def _heard(self, replica: int, now: float) -> float:
         """When the replica last showed a sign of life; a connected process counts as one."""
@@ -108,18 +108,18 @@ class Leader:
         self._grow()
         self._commit()
         raft = self.raft
-        if raft.committed >= self.trail.newest.index:
+        if raft.committed >= self.term_index.newest.index:
             if raft.members.outgoing:
                 self._end_change(now)
             elif raft.replica not in raft.members.voters:
-                self.bow_out()
+                self.step_down()
                 return False
         if self.rounds.answered < self.rounds.newest:
             own = raft.replica
             self.rounds.answer(raft.members.agreed(
                 lambda replica: self.rounds.newest if replica == own else self.peers[replica].round))
         self._answer_reads()
-        if self.heir:
+        if self.transferee:
             self._hand_over(now)
         if now >= self.next_round:
             self._begin_round(now)
@@ -131,13 +131,20 @@ class Leader:
         self.next_round = now + self.raft.settings.heartbeat_s
         number = self.rounds.begin(now)
         for peer in self.peers.values():
-            self.raft.send(Heartbeat(self.raft.replica, peer.replica, self.raft.term, number, self.raft.committed))
+            self.raft.send(self.heartbeat(peer, number))
+
+    def heartbeat(self, peer: Peer, number: int) -> Heartbeat:
+        raft, index = self.raft, self.term_index
+        # An entry before the oldest section has no known term. Such a follower gets a checkpoint anyway.
+        match = peer.match if peer.match >= index.sections[0].index else 0
+        return Heartbeat(raft.replica, peer.replica, raft.term, number, raft.committed, match, index.at(match).term,
+                         index.newest.last)
 
     # ---- sending entries -------------------------------------------------------------------------
 
     def _feed(self, peer: Peer, now: float) -> None:
         settings = self.raft.settings
-        while (peer.streaming and peer.sent < self.trail.newest.last
+        while (peer.streaming and peer.sent < self.term_index.newest.last
                and peer.has_room(settings.window_messages, settings.window_bytes)):
             self._append(peer, settings.append_bytes, now)
         if peer.waits and now >= peer.asked + settings.retry_s:
@@ -147,9 +154,9 @@ class Leader:
     def _append(self, peer: Peer, bytes_max: int, now: float) -> None:
         """Send the next entries; with bytes_max 0 ask whether the follower has those before them."""
         raft, after = self.raft, peer.sent
-        section = self.trail.at(after)
+        section = self.term_index.at(after)
         after_term, start, mark, data = section.term, after, None, b""
-        if after >= section.last and (next_section := self.trail.behind(section)):
+        if after >= section.last and (next_section := self.term_index.after(section)):
             section, start = next_section, next_section.index
             mark = Section(start, section.term, section.members, start)
         last = start
@@ -168,12 +175,19 @@ class Leader:
             return
         raft.send(Append(raft.replica, peer.replica, raft.term, after, after_term, last, raft.committed, mark, data))
         if bytes_max:
-            peer.took_off(last, len(data) + ENTRY_OVERHEAD_BYTES, now)
+            peer.note_sent(last, len(data) + ENTRY_OVERHEAD_BYTES, now)
 
     def refused(self, peer: Peer, message: Refusal) -> None:
         is_late = message.after <= peer.match or (not peer.streaming and message.after != peer.sent)
         if not is_late:
-            peer.ask(self.trail.shared(message.terms) or 0)
+            peer.ask(self.term_index.shared(message.terms) or 0)
+
+    def went_back(self, peer: Peer, number: int) -> None:
+        """The follower has answered this round with the news that it lacks what it had acknowledged."""
+        if number > peer.reset_round:
+            peer.reset_round, peer.recovers_until = self.rounds.newest, self.term_index.newest.last
+            peer.match = 0
+            peer.ask(peer.recovers_until)
 
     # ---- reads -----------------------------------------------------------------------------------
 
@@ -197,7 +211,7 @@ class Leader:
         """Begin a change of members or of their format. Return the index whose commit confirms that the change has
         begun."""
         members = self.raft.members
-        if members.outgoing or self.raft.committed < max(self.trail.newest.index, self.first):
+        if members.outgoing or self.raft.committed < max(self.term_index.newest.index, self.first):
             raise ChangeRefused("another change is under way, or this leader is new: try again soon")
         if not voters:
             raise ChangeRefused("the last voter cannot be removed")
@@ -233,27 +247,27 @@ class Leader:
 
     # ---- handing over ----------------------------------------------------------------------------
 
-    def transfer(self, heir: int, now: float) -> None:
-        heir = heir or self._best()
-        if heir not in self.raft.members.voters or heir == self.raft.replica:
-            raise ChangeRefused(f"replica {heir} is not one of the other voters")
-        if now - self._heard(heir, now) > self.raft.settings.election_max_s:
-            raise ChangeRefused(f"replica {heir} does not answer")
-        self.heir, self.heir_told = heir, False
-        self.heir_until = now + self.raft.settings.election_min_s
+    def transfer(self, transferee: int, now: float) -> None:
+        transferee = transferee or self._best()
+        if transferee not in self.raft.members.voters or transferee == self.raft.replica:
+            raise ChangeRefused(f"replica {transferee} is not one of the other voters")
+        if now - self._heard(transferee, now) > self.raft.settings.election_max_s:
+            raise ChangeRefused(f"replica {transferee} does not answer")
+        self.transferee, self.has_sent_take_over = transferee, False
+        self.transfer_until = now + self.raft.settings.election_min_s
 
     def _hand_over(self, now: float) -> None:
-        peer = self.peers.get(self.heir)
-        if peer is None or now > self.heir_until:
-            self.heir = 0                                    # go on, without a lease if the heir may still campaign
-        elif not self.heir_told and peer.match >= self.trail.newest.last:
-            self.heir_told = True
-            self.heir_until = now + self.raft.settings.election_min_s
-            # The heir's voters do not wait for this lease to expire.
+        peer = self.peers.get(self.transferee)
+        if peer is None or now > self.transfer_until:
+            self.transferee = 0                              # go on, without a lease if the other may still campaign
+        elif not self.has_sent_take_over and peer.match >= self.term_index.newest.last:
+            self.has_sent_take_over = True
+            self.transfer_until = now + self.raft.settings.election_min_s
+            # The transferee's voters do not wait for this lease to expire.
             self.rounds.give_up_lease()
-            self.raft.send(TakeOver(self.raft.replica, self.heir, self.raft.term))
+            self.raft.send(TakeOver(self.raft.replica, self.transferee, self.raft.term))
 
-    def bow_out(self) -> None:
+    def step_down(self) -> None:
         self.raft.send(TakeOver(self.raft.replica, self._best(), self.raft.term))
 
     def _best(self) -> int:

@@ -35,6 +35,9 @@ class State(Struct, frozen=True, array_like=True):
 
     term: int = 0
     vote: int = 0                    # whom it voted for in that term; 0: nobody
+    # (term, index) of the newest entry that it may have acknowledged before its log went back. No log that ends earlier
+    # gets its vote, not even its own.
+    vote_floor: tuple[int, int] = (0, 0)
 
 
 class Section(Struct, array_like=True):

@@ -18,7 +18,7 @@ TERMS_MAX = 64                       # how many of a log's newest terms a Refusa
 
 
 class Message(Struct, frozen=True, array_like=True):
-    """`term` is the sender's, except in a trial, where it is the term that the candidate would begin."""
+    """`term` is the sender's, except in a pre-vote, where it is the term that the candidate would begin."""
 
     sender: Number
     to: Number                       # a replica, not a machine: messages for the machine's former replica are dropped
@@ -28,22 +28,26 @@ class Message(Struct, frozen=True, array_like=True):
 class VoteRequest(Message, frozen=True, array_like=True, tag=1):
     last: Number                     # the candidate's newest entry
     last_term: Number
-    trial: bool = False              # pre-vote: only asks whether the vote would be granted
-    handed: bool = False             # the leader itself has asked the candidate to take over
+    pre_vote: bool = False           # only asks whether the vote would be granted
+    is_transfer: bool = False        # the leader itself has asked the candidate to take over
 
 
 class VoteReply(Message, frozen=True, array_like=True, tag=2):
     granted: bool
-    trial: bool = False
+    pre_vote: bool = False
 
 
 class Heartbeat(Message, frozen=True, array_like=True, tag=3):
     round: Number
     committed: Number
+    match: Number = 0                # the newest entry that the follower has acknowledged
+    match_term: Number = 0
+    last: Number = 0                 # the leader's newest entry
 
 
 class HeartbeatReply(Message, frozen=True, array_like=True, tag=4):
     round: Number                    # 0 from a replica that knows a later term
+    went_back: bool = False          # its log lacks the heartbeat's `match`
 
 
 class Append(Message, frozen=True, array_like=True, tag=5):

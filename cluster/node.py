@@ -9,6 +9,7 @@ and then this node is far behind and no other relies on it.
 """
 from __future__ import annotations
 
+import logging
 import os
 import threading
 import time
@@ -39,6 +40,7 @@ T = TypeVar("T")
 TICK_S = 0.05
 HELD_UP_S = 5.0                      # how long to wait for a silent but connected node: a long query may hold its GIL
 ANSWER_S = 0.5                       # how long a follower waits for the leader's read index
+logger = logging.getLogger("phantomdb.cluster")
 
 
 def begin_group(log: StoreLog, replica: int) -> None:
@@ -68,6 +70,7 @@ class Node:
         self._ready: list[tuple[int, Future[None]]] = []                     # reads, and the entry they wait for
         self._read_number = int.from_bytes(os.urandom(7), "little")         # random, so that a restart reuses no number
         self._visible = 0
+        self._is_recovering = False
         self._arrival = IncomingCheckpoint(log.store.file_system, log.store.directory)
         self._copying = Copying(
             replica, OutgoingCheckpoints(log.store), self._arrival, self._send_checkpoint_message, self._note_arrival,
@@ -207,17 +210,25 @@ class Node:
                         self.raft.lost(replica, time.monotonic())
                 self.raft.tick(time.monotonic())
                 self.log.replica.expire()
-            self.log.replica.set_paused(not self.raft.accepts)  # before an heir is told that it has all
+                self._log_recovery()
+            self.log.replica.set_paused(not self.raft.accepts)  # before a transferee is told that it has all
             self._finish(self.raft.turn(time.monotonic()))
             if self._arrived and not self._is_syncing:
                 self._install(self._arrived)
+
+    def _log_recovery(self) -> None:
+        if self.raft.is_recovering != self._is_recovering:
+            self._is_recovering = not self._is_recovering
+            logger.warning("cluster", extra={"facts": {"node": self.raft.replica, "is": (
+                "missing commits that it had acknowledged, as if its folder was put back from a copy; it gets them "
+                "again" if self._is_recovering else "whole again")}})
 
     def _receive(self) -> None:
         for message in self.transport.receive():
             if isinstance(message, CheckpointMessage):
                 self._copying.receive(message)
             else:
-                # Read the clock after receiving: loyalty must not start before the leader sent the message.
+                # Read the clock after receiving: the leader lease must not start before the leader sent the message.
                 self.raft.step(message, time.monotonic())
 
     def _install(self, checkpoint: Checkpoint) -> None:
@@ -249,6 +260,9 @@ class Node:
             self.raft.unreachable(replica)
         if lease_until:
             self.log.replica.lease(lease_until)              # after all that was committed is visible
+        for role, term, reason in turn.role_changes:
+            logger.info("role", extra={"facts": {
+                "node": self.raft.replica, "role": role.value, "term": term, "reason": reason}})
         if turn.behind:
             self._copying.fetch_from(turn.behind)
         for number, index in turn.reads:

@@ -22,6 +22,8 @@ class Peer:
         self.is_lost = True          # its process seems to be gone, not just held up
         self.round = 0               # the newest heartbeat that it answered
         self.asked = float("-inf")   # when the last probe, or the oldest unanswered entry, was sent
+        self.recovers_until = 0      # its log went back when the leader's ended here
+        self.reset_round = 0         # heartbeats up to this one were sent before the leader knew of that
         self._question = sent        # the entry of the last probe
         self._window = 1             # how many messages may be in flight
         self._flights: deque[tuple[int, int]] = deque()      # (last entry, bytes) of each unanswered message
@@ -31,11 +33,16 @@ class Peer:
         return len(self._flights) < min(messages, self._window) and self._flight_bytes < bytes_max
 
     @property
+    def is_recovering(self) -> bool:
+        """Whether its log went back, and has not caught up since."""
+        return self.match < self.recovers_until
+
+    @property
     def waits(self) -> bool:
         """Whether a message is still unanswered."""
         return not self.streaming or bool(self._flights)
 
-    def took_off(self, last: int, size: int, now: float) -> None:
+    def note_sent(self, last: int, size: int, now: float) -> None:
         if not self._flights:
             self.asked = now
         self._flights.append((last, size))

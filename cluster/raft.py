@@ -6,27 +6,31 @@
 
 The driver steps through all received messages, then calls `turn` once, so that entries of many commits share a message,
 a sync and an answer. It also calls `turn` when a sync of the log has ended. `now` is monotonic, in seconds, and read
-after the message was received, because loyalty counts from it. Persistent state is written to the log at once (log.py)
-and synced by the driver; a message that promises something is held back until the log says that it is on disk.
+after the message was received, because the leader lease counts from it. Persistent state is written to the log at once
+(log.py) and synced by the driver; a message that promises something is held back until the log says that it is on disk.
 
-A replica follows, asks for votes, or leads; leader.py has what only a leader does. Beyond the paper:
+A replica has one `Role` at a time; leader.py has what only a leader does. Beyond the paper:
 
-- **Trial before campaign** (pre-vote): a term begins only when a majority would vote, so a replica that comes back from
-  a partition disturbs nobody.
-- **Loyalty**: a replica that has heard from a leader within the shortest election timeout votes for no one else, unless
-  the leader itself has asked for it. Leases depend on that (rounds.py). A starting replica counts as having heard,
-  because it may have made that promise before it stopped.
-- **Abdication**: a leader that hears no majority, or whose own disk hangs, stops within the longest election timeout.
+- **Pre-vote**: a term begins only when a majority would vote, so a replica that comes back from a partition disturbs
+  nobody.
+- **Leader lease**: a replica that has heard from a leader within the shortest election timeout votes for no one else,
+  unless the leader itself has asked for it. Lease reads depend on that (rounds.py). A starting replica counts as having
+  heard, because it may have made that promise before it stopped.
+- **Check quorum**: a leader that hears no majority, or whose own disk hangs, steps down within the longest election
+  timeout.
 - **Held up or gone**: consensus shares its process with long queries and slow disks. A silent replica for which the
   driver has not called `lost` counts as held up, and the others wait for it (`held_up_s`).
+- **A log that went back**: a heartbeat says what the follower has acknowledged. If it lacks that, its folder was put
+  back from a copy. It is sent the entries again, and until it has them it votes as if it had never lost them.
 """
 from __future__ import annotations
 
+from enum import Enum
 from typing import NamedTuple
 from zlib import crc32
 
 from phantomdb.cluster.leader import ChangeRefused, Leader
-from phantomdb.cluster.log import Log, LogFull, Section, State
+from phantomdb.cluster.log import Log, LogFull, Section
 from phantomdb.cluster.messages import (
     TERMS_MAX,
     AnyMessage,
@@ -44,9 +48,24 @@ from phantomdb.cluster.messages import (
     VoteRequest,
 )
 from phantomdb.cluster.raft_state import Impossible, RaftState, Settings
-from phantomdb.cluster.trail import Trail
+from phantomdb.cluster.term_index import TermIndex
 
 LAST_RESORT = 10                     # election timeouts without a leader, after which a learner campaigns
+
+
+class Role(Enum):
+    FOLLOWER = "follower"
+    PRE_CANDIDATE = "pre-candidate"
+    CANDIDATE = "candidate"
+    LEADER = "leader"
+
+
+class RoleChange(NamedTuple):
+    """A replica has a new role, or follows another leader."""
+
+    role: Role
+    term: int
+    reason: str
 
 
 class Turn(NamedTuple):
@@ -54,6 +73,7 @@ class Turn(NamedTuple):
     committed: int                   # the newest entry known to be committed
     reads: list[tuple[int, int | None]]      # (number, entry that must be visible first); None: ask the leader
     behind: int                      # the replica to fetch a checkpoint from; 0: none is needed
+    role_changes: list[RoleChange]
 
 
 class Raft(RaftState):
@@ -63,12 +83,14 @@ class Raft(RaftState):
         self.leader = 0                                      # whom it follows; 0: not known
         self.leading: Leader | None = None
         self._behind = 0
-        self._campaign = ""                                  # "", "trial" or "vote"
+        self.role = Role.FOLLOWER
+        self._role_changes: list[RoleChange] = []
+        self._followed = (0, 0)                              # the last leader that it followed, and its term
         self._votes: set[int] = set()
         self._attempts = 0
         self._heard = now
         self._is_lost = True                                 # whether the leader seems to be gone
-        self._rest(now)
+        self._reset_election_timer(now)
         if self.members.newest_id == 1 and self.members.voters == (1,):
             self._deadline = now                             # there has never been anyone else to wait for
 
@@ -76,7 +98,7 @@ class Raft(RaftState):
     def accepts(self) -> bool:
         """Whether this replica accepts new commits."""
         leading = self.leading
-        return bool(leading and not leading.heir and leading.uncommitted_bytes < self.settings.uncommitted_bytes)
+        return bool(leading and not leading.transferee and leading.uncommitted_bytes < self.settings.uncommitted_bytes)
 
     @property
     def lease_until(self) -> float:
@@ -85,49 +107,55 @@ class Raft(RaftState):
         leading = self.leading
         return max(0.0, leading.rounds.lease_until) if leading and self.committed >= leading.first else 0.0
 
+    @property
+    def is_recovering(self) -> bool:
+        """Whether its log went back, and may still lack entries that it had acknowledged."""
+        newest = self.term_index.newest
+        return (newest.term, newest.last) < self.vote_floor
+
     # ---- what others call ------------------------------------------------------------------------
 
     def tick(self, now: float) -> None:
         """To be called every few hundredths of a second, whatever the disk does."""
         if self.leading:
-            if not self.leading.tick(now):
-                self._follow(self.term, now)
+            if reason := self.leading.tick(now):
+                self._become_follower(self.term, now, reason)
         elif now >= self._deadline and (self._is_lost or now >= self._heard + self.settings.held_up_s):
-            self._rest(now)
+            self._reset_election_timer(now)
             silent_s = now - self._heard
             if self._may_lead() or (silent_s > LAST_RESORT * self.settings.election_max_s and self._is_learner()):
-                self._ask_for_votes(now, "trial")
+                self._become_pre_candidate(now, f"it has heard from no leader for {silent_s:.1f} s")
 
     def step(self, message: AnyMessage, now: float) -> None:
         if message.to != self.replica:
             return
         if isinstance(message, VoteRequest):
-            self._asked_for_vote(message, now)
+            self._answer_vote_request(message, now)
             return
         if isinstance(message, Gone):
             self.is_gone = True
             return
-        if isinstance(message, VoteReply) and message.trial and message.granted:
-            if self._campaign == "trial" and message.term == self.term + 1:
+        if isinstance(message, VoteReply) and message.pre_vote and message.granted:
+            if self.role is Role.PRE_CANDIDATE and message.term == self.term + 1:
                 self._count(message.sender, now)
             return
         if message.term > self.term:
-            self._follow(message.term, now)
+            self._become_follower(message.term, now, f"node {message.sender} is in a later term")
         elif message.term < self.term:
             if isinstance(message, Heartbeat | Append | Behind):     # from a leader that does not know it was deposed
                 self.send(HeartbeatReply(self.replica, message.sender, self.term, 0))
             return
         if isinstance(message, Heartbeat | Append | Behind | TakeOver):
-            self._hear(message.sender, now)
-            self._obey(message, now)
+            self._hear_leader(message.sender, now)
+            self._step_follower(message, now)
         elif isinstance(message, VoteReply):
-            if self._campaign == "vote" and message.granted:
+            if self.role is Role.CANDIDATE and message.granted:
                 self._count(message.sender, now)
         elif isinstance(message, ReadReply):
             self.commit(min(message.index, self._shared))
             self.reads.append((message.number, message.index))
         elif self.leading:
-            self._lead(self.leading, message, now)
+            self._step_leader(self.leading, message, now)
 
     def lost(self, replica: int, now: float) -> None:
         """Report that the connection to this replica is broken, or that its process does not answer. Repeat the call as
@@ -139,7 +167,7 @@ class Raft(RaftState):
             self.leader, self._is_lost = 0, True             # clients now wait here for the next leader
             voters = [voter for voter in self.members.voting if voter != replica]
             rank = voters.index(self.replica) if self.replica in voters else len(voters)
-            # The voters campaign one after the other, once loyalty has expired.
+            # The voters campaign one after the other, once the leader lease has expired.
             self._deadline = (max(now, self._heard + self.settings.election_min_s)
                               + (rank + 0.5) * self.settings.heartbeat_s)
 
@@ -153,10 +181,10 @@ class Raft(RaftState):
                 else:
                     self._messages.append(message)
         if self.leading and not self.leading.turn(now):
-            self._follow(self.term, now)
-        self.trail.drop(self.log.start)
-        turn = Turn(self._messages, self.committed, self.reads, self._behind)
-        self._messages, self.reads, self._behind = [], [], 0
+            self._become_follower(self.term, now, "it is no voter")
+        self.term_index.drop(self.log.start)
+        turn = Turn(self._messages, self.committed, self.reads, self._behind, self._role_changes)
+        self._messages, self.reads, self._behind, self._role_changes = [], [], 0, []
         return turn
 
     def read(self, number: int, now: float) -> None:
@@ -173,10 +201,10 @@ class Raft(RaftState):
         """Begin a change of members; return the index whose commit confirms it. Raises ChangeRefused or LogFull."""
         return self._leader().change(voters, learners, now, format_)
 
-    def transfer(self, heir: int, now: float) -> None:
+    def transfer(self, transferee: int, now: float) -> None:
         """Hand leadership to another voter as soon as it has all entries; 0 picks the one with the longest log. Commits
         wait meanwhile, and resume here if it takes too long."""
-        self._leader().transfer(heir, now)
+        self._leader().transfer(transferee, now)
 
     def _leader(self) -> Leader:
         if not self.leading:
@@ -186,13 +214,13 @@ class Raft(RaftState):
     def needs(self, checkpoint: Section) -> bool:
         """Whether a received checkpoint should replace the store. It must not if the log has meanwhile received the
         checkpoint's last entry, because the replica may have acknowledged later ones."""
-        if self.trail.has(checkpoint.last, checkpoint.term):
+        if self.term_index.has(checkpoint.last, checkpoint.term):
             self.commit(checkpoint.last)
         return checkpoint.last > self.committed
 
     def restored(self, now: float) -> None:
         """The checkpoint has replaced the store and its log, and is on disk."""
-        self.trail = Trail(self.log.sections())
+        self.term_index = TermIndex(self.log.sections())
         self.committed = self._shared = self.log.start
         self._heard = now
 
@@ -203,151 +231,178 @@ class Raft(RaftState):
 
     # ---- elections -------------------------------------------------------------------------------
 
-    def _rest(self, now: float) -> None:
+    def _reset_election_timer(self, now: float) -> None:
         """Restart the election timer. A hash of replica, term and attempt takes the place of a random number."""
         settings = self.settings
         share = crc32(b"%d %d %d" % (self.replica, self.term, self._attempts)) / (1 << 32)
         self._deadline = now + settings.election_min_s + share * (settings.election_max_s - settings.election_min_s)
 
-    def _follow(self, term: int, now: float) -> None:
-        """Become a follower in this term."""
+    def _set_role(self, role: Role, reason: str) -> None:
+        self.role = role
+        self._role_changes.append(RoleChange(role, self.term, reason))
+
+    def _become_follower(self, term: int, now: float, reason: str) -> None:
         if self.leading:
+            if self.leading.transferee and self.leading.has_sent_take_over:
+                reason = f"it has handed over to node {self.leading.transferee}"
             self.log.follow()
-            self.trail.newest.last = self.log.last
+            self.term_index.newest.last = self.log.last
             unread = self.leading.rounds.unread()
             self.reads += [(number, None) for replica, number in unread if replica == self.replica]
             self.leading = None
-            self._rest(now)
+            self._reset_election_timer(now)
         if term > self.term:
             self._enter(term, 0)
         self.leader = 0
-        self._campaign = ""
+        if self.role is not Role.FOLLOWER:
+            self._set_role(Role.FOLLOWER, reason)
 
     def _may_lead(self) -> bool:
         """Whether it may campaign. It may even with its own removal in the log: until that is committed, this may be
         the only log that can win an election."""
-        voters = self.members.voting + self.trail.members_at(self.committed).voting
-        return self.replica in voters and not self.is_gone
+        voters = self.members.voting + self.term_index.members_at(self.committed).voting
+        return self.replica in voters and not self.is_gone and not self.is_recovering
 
     def _is_learner(self) -> bool:
         """A learner also campaigns after a long silence: if a leader was lost in the middle of a change, the learner
         may have the only log that can win. It commits its entries and hands over to a voter."""
-        return self.replica in self.members.learners and not self.is_gone
+        return self.replica in self.members.learners and not self.is_gone and not self.is_recovering
 
     def _enter(self, term: int, vote: int) -> None:
         self.term, self.vote = term, vote
-        self.log.save(State(term, vote))
+        self.save()
         self._shared = self.committed                        # with a new leader, only that is certain
 
-    def _ask_for_votes(self, now: float, campaign: str, handed: bool = False) -> None:
+    def _become_pre_candidate(self, now: float, reason: str) -> None:
+        if self.role is not Role.PRE_CANDIDATE:
+            self._set_role(Role.PRE_CANDIDATE, reason)
+        self._ask_for_votes(self.term + 1, is_pre_vote=True)
+        self._count(self.replica, now)
+
+    def _become_candidate(self, reason: str, *, is_transfer: bool = False) -> None:
+        self._enter(self.term + 1, self.replica)
+        self._set_role(Role.CANDIDATE, reason)
+        self._ask_for_votes(self.term, is_transfer=is_transfer)
+        # Its own vote counts like others: when it is on disk.
+        self.send(VoteReply(self.replica, self.replica, self.term, True), promise=True)
+
+    def _become_leader(self, now: float) -> None:
+        try:
+            self.leading = Leader(self, now)
+        except LogFull:
+            self.log.follow()
+            self._set_role(Role.FOLLOWER, "it has won the election, but its disk is full")
+        else:
+            self.leader = self.replica
+            self._set_role(Role.LEADER, f"it has the votes of {', '.join(map(str, sorted(self._votes)))}")
+
+    def _ask_for_votes(self, term: int, *, is_pre_vote: bool = False, is_transfer: bool = False) -> None:
         self._attempts += 1
         self.leader = 0
-        self._campaign = campaign
         self._votes = set()
-        is_trial = campaign == "trial"
-        if not is_trial:
-            self._enter(self.term + 1, self.replica)
-        term, last = self.term + is_trial, self.trail.newest
+        last = self.term_index.newest
         for replica in self.members.voting:
             if replica != self.replica:
-                self.send(VoteRequest(self.replica, replica, term, last.last, last.term, is_trial, handed),
-                          promise=not is_trial)
-        if is_trial:
-            self._count(self.replica, now)
-        else:                                                # its own vote counts like others: when it is on disk
-            self.send(VoteReply(self.replica, self.replica, term, True), promise=True)
+                self.send(VoteRequest(self.replica, replica, term, last.last, last.term, is_pre_vote, is_transfer),
+                          promise=not is_pre_vote)
 
     def _count(self, voter: int, now: float) -> None:
         self._votes.add(voter)
         if not self.members.has_majority(self._votes):
             return
-        if self._campaign == "trial":
-            self._rest(now)
-            self._ask_for_votes(now, "vote")
-            return
-        self._campaign = ""
-        try:
-            self.leading = Leader(self, now)
-            self.leader = self.replica
-        except LogFull:
-            self.log.follow()
+        if self.role is Role.PRE_CANDIDATE:
+            self._reset_election_timer(now)
+            self._become_candidate("a majority would vote for it")
+        else:
+            self._become_leader(now)
 
-    def _asked_for_vote(self, message: VoteRequest, now: float) -> None:
+    def _answer_vote_request(self, message: VoteRequest, now: float) -> None:
         candidate = message.sender
         if self.has_removed(candidate):
             self.send(Gone(self.replica, candidate, self.term))
             return
-        if not message.handed and (self.leading or now < self._heard + self.settings.election_min_s):
-            return                                           # loyal to the leader
-        if message.trial:
+        if not message.is_transfer and (self.leading or now < self._heard + self.settings.election_min_s):
+            return                                           # the leader lease
+        if message.pre_vote:
             granted = message.term > self.term and self._is_up_to_date(message)
             if granted:
-                self._rest(now)                              # or both would campaign while their disks sync a vote
+                self._reset_election_timer(now)              # or both would campaign while their disks sync a vote
             self.send(VoteReply(self.replica, candidate, message.term if granted else self.term, granted, True))
             return
         if message.term > self.term:
-            self._follow(message.term, now)
+            self._become_follower(message.term, now, f"node {candidate} campaigns in a later term")
         granted = (message.term == self.term and self.vote in (0, candidate) and not self.leader
                    and self._is_up_to_date(message))
         if granted:
-            self._rest(now)
+            self._reset_election_timer(now)
             if not self.vote:
                 self.vote = candidate
-                self.log.save(State(self.term, candidate))
+                self.save()
         self.send(VoteReply(self.replica, candidate, self.term, granted), promise=True)
 
     def _is_up_to_date(self, candidate: VoteRequest) -> bool:
-        newest = self.trail.newest
-        return (candidate.last_term, candidate.last) >= (newest.term, newest.last)
+        newest = self.term_index.newest
+        return (candidate.last_term, candidate.last) >= max((newest.term, newest.last), self.vote_floor)
 
     # ---- following -------------------------------------------------------------------------------
 
-    def _hear(self, leader: int, now: float) -> None:
+    def _hear_leader(self, leader: int, now: float) -> None:
         if self.leading or self.leader not in (0, leader):
             raise Impossible(f"replicas {leader} and {self.leader} both lead term {self.term}")
         self.leader = leader
-        self._campaign = ""
+        if self.role is not Role.FOLLOWER or self._followed != (leader, self.term):
+            self._followed = leader, self.term
+            self._set_role(Role.FOLLOWER, f"node {leader} leads")
         self._heard = now
         self._is_lost = False
-        self._rest(now)
+        self._reset_election_timer(now)
 
-    def _obey(self, message: Heartbeat | Append | Behind | TakeOver, now: float) -> None:
+    def _step_follower(self, message: Heartbeat | Append | Behind | TakeOver, now: float) -> None:
         if isinstance(message, Heartbeat):
-            self.commit(min(message.committed, self._shared))
-            self.send(HeartbeatReply(self.replica, message.sender, self.term, message.round))
+            self._answer_heartbeat(message)
         elif isinstance(message, Append):
-            self._take(message)
+            self._append_entries(message)
         elif isinstance(message, TakeOver):
             if self._may_lead():
-                self._ask_for_votes(now, "vote", handed=True)
+                self._become_candidate(f"node {message.sender} has asked it to take over", is_transfer=True)
         elif self.committed < message.start:
             self._behind = message.sender
         else:
             self.send(AppendReply(self.replica, message.sender, self.term, self.committed), promise=True)
 
-    def _take(self, message: Append) -> None:
+    def _answer_heartbeat(self, message: Heartbeat) -> None:
+        self.commit(min(message.committed, self._shared))
+        went_back = message.match > self.committed and not self.term_index.has(message.match, message.match_term)
+        if went_back:
+            # It may have acknowledged all that the leader has, and it may have voted in this term.
+            self.vote_floor = max(self.vote_floor, (self.term, message.last))
+            self.vote = self.vote or self.replica
+            self.save()
+        self.send(HeartbeatReply(self.replica, message.sender, self.term, message.round, went_back), promise=went_back)
+
+    def _append_entries(self, message: Append) -> None:
         """Make this log match the leader's up to message.last. Only conflicting entries are cut: later entries stay
         even if the message is old and ends before them."""
-        trail, after, last, mark = self.trail, message.after, message.last, message.mark
-        if after > self.committed and not trail.has(after, message.after_term):
-            terms = trail.terms(message.after_term, TERMS_MAX)
+        index, after, last, mark = self.term_index, message.after, message.last, message.mark
+        if after > self.committed and not index.has(after, message.after_term):
+            terms = index.terms(message.after_term, TERMS_MAX)
             self.send(Refusal(self.replica, message.sender, self.term, after, terms))
             return
         # Two logs agree on the entries that both have of a common term, and on all committed entries.
-        here = max(after, min(last, max(self.committed, trail.last_of(mark.term if mark else message.after_term) or 0)))
+        here = max(after, min(last, max(self.committed, index.last_of(mark.term if mark else message.after_term) or 0)))
         if here < last:
             try:
                 if self.log.last > here:
                     if here < self.committed:
                         raise Impossible(f"the leader has no entry {self.committed}, which is committed")
                     self.log.cut(here)
-                    trail.cut(here)
+                    index.cut(here)
                 if mark and mark.index > here:
                     self.log.append_mark(mark)
-                    trail.add(Section(mark.index, mark.term, mark.members, mark.index))
+                    index.add(Section(mark.index, mark.term, mark.members, mark.index))
                 if message.data:
                     self.log.append(message.data, here)
-                    trail.newest.last = self.log.last
+                    index.newest.last = self.log.last
             except LogFull:
                 return                                       # without an answer the leader sends it again
             if self.log.last != last:
@@ -358,7 +413,8 @@ class Raft(RaftState):
 
     # ---- leading ---------------------------------------------------------------------------------
 
-    def _lead(self, leading: Leader, message: HeartbeatReply | AppendReply | Refusal | ReadRequest, now: float) -> None:
+    def _step_leader(self, leading: Leader, message: HeartbeatReply | AppendReply | Refusal | ReadRequest,
+                     now: float) -> None:
         if isinstance(message, ReadRequest):
             leading.read(message.sender, message.number, now)
             return
@@ -368,6 +424,8 @@ class Raft(RaftState):
         peer.answered, peer.is_lost = now, False
         if isinstance(message, HeartbeatReply):
             peer.round = max(peer.round, message.round)
+            if message.went_back:
+                leading.went_back(peer, message.round)
         elif isinstance(message, AppendReply):
             peer.acknowledged(message.last, now)
         else:

@@ -5,10 +5,10 @@ from collections import deque
 
 from msgspec import Struct
 
-from phantomdb.cluster.log import Log
+from phantomdb.cluster.log import Log, State
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import AnyMessage
-from phantomdb.cluster.trail import Trail
+from phantomdb.cluster.term_index import TermIndex
 
 
 class Impossible(Exception):
@@ -18,7 +18,7 @@ class Impossible(Exception):
 
 class Settings(Struct, frozen=True):
     heartbeat_s: float = 0.1
-    election_min_s: float = 0.6      # also how long followers are loyal
+    election_min_s: float = 0.6      # also how long a follower keeps the leader lease
     election_max_s: float = 1.2      # also how long a leader goes on without a majority or its disk
     retry_s: float = 0.3             # an unanswered probe is repeated after this
     append_bytes: int = 1 << 20      # of entries in a message, unless one entry is larger
@@ -41,11 +41,12 @@ class RaftState:
         self.log = log
         self.settings = settings or Settings()
         log.follow()
-        self.trail = Trail(log.sections())
+        self.term_index = TermIndex(log.sections())
         state = log.state()
         self.term, self.vote = state.term, state.vote
-        if self.trail.newest.term > self.term:               # a crash can keep a mark and lose the state before it
-            self.term, self.vote = self.trail.newest.term, 0
+        self.vote_floor = state.vote_floor
+        if self.term_index.newest.term > self.term:          # a crash can keep a mark and lose the state before it
+            self.term, self.vote = self.term_index.newest.term, 0
         self.committed = log.start
         self.is_gone = False                                 # removed from the group for ever
         self.reads: list[tuple[int, int | None]] = []
@@ -55,12 +56,15 @@ class RaftState:
     @property
     def members(self) -> Members:
         """As the newest mark of the log says, committed or not."""
-        return self.trail.newest.members
+        return self.term_index.newest.members
 
     def has_removed(self, replica: int) -> bool:
         """Whether the group has removed it for ever. `members` may say so too early: a change that is not committed may
         be taken back."""
-        return self.trail.members_at(self.committed).is_gone(replica)
+        return self.term_index.members_at(self.committed).is_gone(replica)
+
+    def save(self) -> None:
+        self.log.save(State(self.term, self.vote, self.vote_floor))
 
     def send(self, message: AnyMessage, promise: bool = False) -> None:
         if promise:

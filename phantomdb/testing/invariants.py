@@ -27,7 +27,7 @@ class Invariants:
 
     def check_vote(self, message: AnyMessage) -> None:
         """A replica votes for one candidate in a term, restarts included."""
-        if isinstance(message, VoteReply) and message.granted and not message.trial:
+        if isinstance(message, VoteReply) and message.granted and not message.pre_vote:
             chosen = self.votes.setdefault((message.term, message.sender), message.to)
             if chosen != message.to:
                 raise Violation(f"replica {message.sender} voted for {chosen} and {message.to} in term {message.term}")
@@ -48,7 +48,7 @@ class Invariants:
         self.progress[machine.replica] = (machine.life, raft.term, raft.committed)
         if not raft.leading:
             return
-        sections = raft.trail.sections
+        sections = raft.term_index.sections
         if len(sections) > 1 and sections[-1].members != sections[-2].members and sections[-2].index > raft.committed:
             raise Violation(f"membership: {machine.replica} begins a change before the last one is committed")
         is_new = raft.term not in self.leaders
@@ -77,12 +77,12 @@ class Invariants:
             raise Violation(f"state machine safety: replica {machine.replica} applies entry {index} after {before}; "
                             f"others have applied {self.followed_by[before]}")
         if index > self.newest_applied[0]:
-            self.newest_applied = (index, machine.raft.trail.at(index).term)
+            self.newest_applied = (index, machine.raft.term_index.at(index).term)
             self._check_members(machine, index)
 
     def _check_members(self, machine: Machine, index: int) -> None:
         """Voters change only through joint consensus."""
-        section = machine.raft.trail.at(index)
+        section = machine.raft.term_index.at(index)
         if section.index != index:
             return
         new, old = section.members, self.members

@@ -233,7 +233,7 @@ class Machine:
     def hand_over(self) -> None:
         others = [replica for replica in self.raft.members.voters if replica != self.replica]
         if others:
-            with suppress(ChangeRefused):                    # the heir does not answer
+            with suppress(ChangeRefused):                    # the transferee does not answer
                 self.raft.transfer(self.world.random.choice(others), self.now())
 
     # ---- checkpoints -----------------------------------------------------------------------------

@@ -53,7 +53,7 @@ def main(folder: str, replica: int) -> None:
         "status": lambda: node.call(status),
         "change": lambda voters, learners: node.call(
             lambda raft, now: raft.change(tuple(voters), tuple(learners), now)),
-        "transfer": lambda heir: node.call(lambda raft, now: raft.transfer(heir, now)),
+        "transfer": lambda transferee: node.call(lambda raft, now: raft.transfer(transferee, now)),
         "put": lambda key, value: database.kv.put(key.encode(), value.encode()),
         "get": lambda key: (node.catch_up(5), (database.kv.get(key.encode()) or b"").decode())[1],
         "hold": lambda seconds: ctypes.PyDLL(None).usleep(int(seconds * 1e6)),       # which keeps the GIL

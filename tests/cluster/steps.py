@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from phantomdb.cluster.log import State
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import AnyMessage, VoteReply, decode, encode
-from phantomdb.cluster.raft import Raft, Turn
+from phantomdb.cluster.raft import Raft, RoleChange, Turn
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.testing.memory_log import MARK, MemoryLog
 
@@ -21,6 +21,7 @@ class Group:
         self.cut: set[tuple[int, int]] = set()       # links that lose everything
         self.reads: list[tuple[int, int, int | None]] = []       # replica, number, index
         self.behind: dict[int, int] = {}
+        self.role_changes: dict[int, list[RoleChange]] = {}
         self.passed: list[AnyMessage] = []           # all messages that have arrived
         everybody = tuple(range(1, count + 1))
         for replica in everybody:
@@ -39,7 +40,7 @@ class Group:
         return self.rafts[replica]
 
     def wait(self, seconds: float | None = None) -> None:
-        """Time passes and nobody looks at the clock; by default so long that no loyalty is left."""
+        """Time passes and nobody looks at the clock; by default so long that no leader lease is left."""
         self.now += self.settings.election_max_s * 1.01 if seconds is None else seconds
 
     def turn(self, replica: int) -> Turn:
@@ -48,6 +49,7 @@ class Group:
             log.end_sync(log.begin_sync())
         turn = self.rafts[replica].turn(self.now)
         self.reads += [(replica, number, index) for number, index in turn.reads]
+        self.role_changes.setdefault(replica, []).extend(turn.role_changes)
         if turn.behind:
             self.behind[replica] = turn.behind
         return turn
@@ -83,10 +85,10 @@ class Group:
         self.wait()
         raft = self.rafts[replica]
         raft.tick(self.now)
-        for is_trial in (True, False):
+        for is_pre_vote in (True, False):
             for voter in raft.members.voting:
                 if voter != replica:
-                    raft.step(VoteReply(voter, replica, raft.term + is_trial, True, is_trial), self.now)
+                    raft.step(VoteReply(voter, replica, raft.term + is_pre_vote, True, is_pre_vote), self.now)
             self.turn(replica)
         assert raft.leading
         return raft

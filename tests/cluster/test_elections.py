@@ -1,4 +1,4 @@
-"""Who leads: terms, votes, trials, loyalty, abdication, handing over."""
+"""Who leads: terms, votes, pre-votes, the leader lease, stepping down, handing over."""
 from __future__ import annotations
 
 from random import Random
@@ -10,6 +10,7 @@ from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import State
 from phantomdb.cluster.messages import (Append, AppendReply, Heartbeat, HeartbeatReply, TakeOver, VoteReply,
                                         VoteRequest)
+from phantomdb.cluster.raft import Role
 from phantomdb.cluster.raft_state import Impossible, Settings
 
 
@@ -32,7 +33,7 @@ def test_election_in_one_round(count: int) -> None:
 def test_a_majority_is_needed(count: int, reached: list[int], leads: bool) -> None:
     group = Group(count)
     assert group.campaign(1, reached) is leads
-    assert group[1].term == int(leads), "a trial that fails begins no term"
+    assert group[1].term == int(leads), "a pre-vote that fails begins no term"
 
 
 def test_one_voter_leads_at_once() -> None:
@@ -134,7 +135,7 @@ def test_a_candidate_asks_when_its_own_vote_is_on_disk() -> None:
     group = Group()
     group.hanging = {1}
     assert not group.campaign(1)
-    assert group[1].term == 1 and not any(isinstance(message, VoteRequest) and not message.trial
+    assert group[1].term == 1 and not any(isinstance(message, VoteRequest) and not message.pre_vote
                                           for message in group.passed)
 
 
@@ -180,25 +181,25 @@ def test_a_returning_replica_disturbs_nobody() -> None:
         group.wait(0.5)
         group[3].tick(group.now)
         group.beat(0.0)
-    assert group[3].term == 1, "trials begin no term"
+    assert group[3].term == 1, "pre-votes begin no term"
     group.cut = set()
     group[3].tick(group.now + 2)
     group.beat()
     assert group.leaders() == [1] and group[1].term == 1
 
 
-def test_followers_are_loyal_to_a_leader_they_hear() -> None:
+def test_followers_that_hear_a_leader_do_not_vote() -> None:
     group = Group()
     group.campaign(1)
     group.beat()
-    for is_trial in (True, False):
-        group[2].step(VoteRequest(3, 2, 9, 1 << 40, 8, is_trial), group.now + 0.59)
+    for is_pre_vote in (True, False):
+        group[2].step(VoteRequest(3, 2, 9, 1 << 40, 8, is_pre_vote), group.now + 0.59)
         assert group.turn(2).messages == [] and group[2].term == 1
     group[2].step(VoteRequest(3, 2, 9, 1 << 40, 8, True), group.now + 0.61)
     assert group.turn(2).messages == [VoteReply(2, 3, 9, True, True)]
 
 
-def test_a_restarted_replica_is_loyal_to_whom_it_forgot() -> None:
+def test_a_restarted_replica_keeps_the_lease_of_a_leader_it_forgot() -> None:
     group = Group()
     group.campaign(1)
     group.beat()
@@ -338,7 +339,7 @@ def test_transfer_to_whoever_has_most() -> None:
     group.exchange([1, 3])
     group.cut = set()
     group[1].transfer(0, group.now)
-    assert group[1].leading.heir == 3
+    assert group[1].leading.transferee == 3
 
 
 def test_a_leader_that_is_alone_cannot_hand_over() -> None:
@@ -388,12 +389,12 @@ def test_nobody_waits_for_an_heir_that_is_dead() -> None:
     assert group[1].accepts
 
 
-@pytest.mark.parametrize("heir", [1, 9])
-def test_transfer_only_to_another_voter(heir: int) -> None:
+@pytest.mark.parametrize("transferee", [1, 9])
+def test_transfer_only_to_another_voter(transferee: int) -> None:
     group = Group()
     group.campaign(1)
     with pytest.raises(ChangeRefused):
-        group[1].transfer(heir, group.now)
+        group[1].transfer(transferee, group.now)
     with pytest.raises(ChangeRefused, match="does not lead; 1 does"):
         group[2].transfer(3, group.now)
 
@@ -453,3 +454,29 @@ def test_an_heir_that_is_removed_inherits_nothing() -> None:
     group[1].change((1, 2), (), group.now)
     group.exchange()
     assert group.leaders() == [1] and group[1].accepts and group[1].members.voters == (1, 2)
+
+
+def test_each_change_of_role_is_reported_with_its_reason() -> None:
+    group = Group()
+    group.campaign(1)
+    assert group.role_changes[1] == [
+        (Role.PRE_CANDIDATE, 0, "it has heard from no leader for 3.6 s"),
+        (Role.CANDIDATE, 1, "a majority would vote for it"), (Role.LEADER, 1, "it has the votes of 1, 2")]
+    group[1].transfer(2, group.now)
+    group.beat()
+    group.beat()
+    assert group.role_changes[1][3:] == [
+        (Role.FOLLOWER, 2, "it has handed over to node 2"),
+        (Role.FOLLOWER, 2, "node 2 leads")]
+    assert group.role_changes[3] == [(Role.FOLLOWER, 1, "node 1 leads"), (Role.FOLLOWER, 2, "node 2 leads")]
+    assert group.role_changes[2][1] == (Role.CANDIDATE, 2, "node 1 has asked it to take over")
+    group.isolate(2)
+    group.beat(2)
+    assert group.role_changes[2][-1] == (Role.FOLLOWER, 2, "no majority has answered for 2.0 s")
+
+
+def test_a_replica_that_campaigns_in_vain_reports_it_once() -> None:
+    group = Group()
+    for _ in range(5):
+        group.campaign(1, [1])
+    assert [change.role for change in group.role_changes[1]] == [Role.PRE_CANDIDATE]

@@ -9,7 +9,7 @@ import pytest
 from phantomdb.cluster.log import Section
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import Append, Gone, Heartbeat, Refusal, VoteRequest, decode, encode
-from phantomdb.cluster.trail import Trail
+from phantomdb.cluster.term_index import TermIndex
 
 MEMBERS = Members((1, 2), (3,), (), 3)
 MESSAGES = [VoteRequest(1, 2, 3, 4, 5, True), Heartbeat(1, 2, 3, 4, 5), Gone(1, 2, 3),
@@ -43,16 +43,16 @@ def test_a_newer_version_may_add_fields() -> None:
 
 # ---- terms by sections ---------------------------------------------------------------------------
 
-def make_trail(*sections: tuple[int, int, int]) -> Trail:
-    return Trail([Section(index, term, MEMBERS, last) for index, term, last in sections])
+def make_index(*sections: tuple[int, int, int]) -> TermIndex:
+    return TermIndex([Section(index, term, MEMBERS, last) for index, term, last in sections])
 
 
 def test_a_trail_knows_every_term() -> None:
-    trail = make_trail((0, 0, 0), (3, 1, 9), (11, 1, 20), (25, 4, 25))
-    assert [trail.has(*entry) for entry in ((0, 0), (9, 1), (20, 1), (25, 4))] == [True] * 4
-    assert not any(trail.has(*entry) for entry in ((10, 1), (20, 4), (25, 1), (26, 4), (3, 0)))
-    assert [trail.last_of(term) for term in range(6)] == [0, 20, None, None, 25, None]
-    assert trail.terms(9, 9) == ((4, 25), (1, 20), (0, 0)) and trail.terms(3, 1) == ((1, 20),)
+    term_index = make_index((0, 0, 0), (3, 1, 9), (11, 1, 20), (25, 4, 25))
+    assert [term_index.has(*entry) for entry in ((0, 0), (9, 1), (20, 1), (25, 4))] == [True] * 4
+    assert not any(term_index.has(*entry) for entry in ((10, 1), (20, 4), (25, 1), (26, 4), (3, 0)))
+    assert [term_index.last_of(term) for term in range(6)] == [0, 20, None, None, 25, None]
+    assert term_index.terms(9, 9) == ((4, 25), (1, 20), (0, 0)) and term_index.terms(3, 1) == ((1, 20),)
 
 
 @pytest.mark.parametrize("seed", range(300))
@@ -69,8 +69,8 @@ def test_two_logs_share_what_they_share(seed: int) -> None:
     one, other = random.choice(logs), random.choice(logs)
     common = max(index for index, term in one if (index, term) in other)
 
-    def trail_of(log: list[tuple[int, int]]) -> Trail:
+    def index_of(log: list[tuple[int, int]]) -> TermIndex:
         terms = sorted({term for _, term in log})
-        return make_trail(*((min(index for index, of in log if of == term), term,
+        return make_index(*((min(index for index, of in log if of == term), term,
                              max(index for index, of in log if of == term)) for term in terms))
-    assert trail_of(one).shared(trail_of(other).terms(99, 99)) == common
+    assert index_of(one).shared(index_of(other).terms(99, 99)) == common

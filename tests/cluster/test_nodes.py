@@ -212,7 +212,7 @@ def test_what_is_committed_is_visible_here_before_others_hear_of_it() -> None:
     node = Node.__new__(Node)
     vars(node).update(log=steps.log, raft=steps.raft, transport=steps.transport, commit_times=mock.Mock(),
                       _is_syncing=False, _visible=0, _reads={}, _ready=[])
-    node._finish(Turn([], 5, [], 0))
+    node._finish(Turn([], 5, [], 0, []))
     assert [name for name, _, _ in steps.mock_calls] == ["log.commit", "transport.send", "log.replica.lease"]
 
 

@@ -93,7 +93,7 @@ def writing(nodes: list[Nearby]) -> Iterator[list[int]]:
 
 
 def test_commits_wait_for_who_leads_next(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
-    """Else the heir would lack the newest, and nobody would vote for it."""
+    """Else the transferee would lack the newest, and nobody would vote for it."""
     node = nodes[0].home.member.node
     node.raft.settings = structs.replace(node.raft.settings, election_min_s=60, election_max_s=90)
     send, told, ends = node.transport.send, [], []
@@ -176,11 +176,11 @@ def test_a_leader_without_room_lets_another_one_lead(nodes: list[Nearby], tmp_pa
 def test_a_leader_of_the_future_lets_another_one_lead(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     conditions = Conditions(1, str(tmp_path), tmp_path, 1 << 20)
     monkeypatch.setattr(condition, "free_bytes", lambda _directory: 1 << 30)
-    for clocks, heir in (((0, 0), 0), ((-3600, -3600), 2), ((-3600, 0), 0), ((3600, 3600), 0), ((-9, -1), 0),
+    for clocks, transferee in (((0, 0), 0), ((-3600, -3600), 2), ((-3600, 0), 0), ((3600, 3600), 0), ((-9, -1), 0),
                          ((0, -3600, -3600, -3600), 3)):     # not one whose clock is ahead, too
         for replica, ahead_s in enumerate(clocks, 2):
             conditions.learn(replica, packed(Condition(condition.now() + ahead_s, 1 << 30)))
-        assert conditions.better(range(2, 2 + len(clocks)))[0] == heir, clocks
+        assert conditions.better(range(2, 2 + len(clocks)))[0] == transferee, clocks
 
 
 def test_a_key_counts_everywhere(nodes: list[Nearby], tmp_path: Path) -> None:

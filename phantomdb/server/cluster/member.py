@@ -213,7 +213,7 @@ class Member:
     def _step_aside(self) -> None:
         """Hand over if this node leads and another is in better condition. Raises ChangeRefused."""
         leading = self.node.raft.leading
-        if leading is not None and not leading.heir:
+        if leading is not None and not leading.transferee:
             heir, reason = self._conditions.better(
                 [replica for replica in self.node.raft.members.voters if replica != self.replica])
             if heir:
@@ -359,9 +359,9 @@ class Member:
         deadline, attempts = time.monotonic() + CHANGE_S, 0
         while self.node.raft.leader in (0, self.replica):
             leading = self.node.raft.leading
-            if time.monotonic() > deadline or (leading and not leading.heir and attempts == HAND_OVERS):
+            if time.monotonic() > deadline or (leading and not leading.transferee and attempts == HAND_OVERS):
                 raise InvalidArgument("it did not take over, and this node still leads")
-            if leading and not leading.heir:                 # it has not begun, or took too long
+            if leading and not leading.transferee:                 # it has not begun, or took too long
                 attempts += 1
                 try:
                     self.node.call(lambda raft, now: raft.transfer(replica or 0, now))
@@ -425,7 +425,7 @@ class Member:
 
 def _lag_ms(raft: Raft, match: int) -> int:
     """How much older a follower's newest entry, `match`, is than the newest one here."""
-    last = raft.trail.newest.last
+    last = raft.term_index.newest.last
     return 0 if match >= last else (last - match) >> LOGICAL_BITS
 
 

@@ -11,7 +11,7 @@ from phantomdb.cluster.members import Members
 _index = attrgetter("index")
 
 
-class Trail:
+class TermIndex:
     """Sections in the order of the log.
 
     Two logs that both have an entry of the same index and term have the same entries up to it: a leader never writes
@@ -33,7 +33,7 @@ class Trail:
         """The section that contains the entry, or the oldest section if the entry is older."""
         return self.sections[max(bisect_right(self.sections, index, key=_index) - 1, 0)]
 
-    def behind(self, section: Section) -> Section | None:
+    def after(self, section: Section) -> Section | None:
         position = bisect_right(self.sections, section.index, key=_index)
         return self.sections[position] if position < len(self.sections) else None
 
