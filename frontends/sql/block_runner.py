@@ -2,9 +2,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any
 
-from phantomdb.core.catalog.objects import Table
+from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.query.builder import type_of_value
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import (
@@ -17,7 +18,7 @@ from phantomdb.core.values import Type
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.block_texts import Record, SqlText, Variables
 from phantomdb.frontends.sql.datatypes import type_of
-from phantomdb.frontends.sql.parse import Statement
+from phantomdb.frontends.sql.parse import Node, Statement
 
 MAX_TURNS = 1_000_000                    # iterations of all loops in a run
 Run = Callable[["Runner"], None]
@@ -49,6 +50,7 @@ class Runner:
     def __init__(self, sql: BaseSqlSession) -> None:
         self.sql = sql
         self.variables = Variables()
+        self.variables.is_column = partial(_is_column, sql)
         self.returned: Any = None
         self.rows: list[tuple[Any, ...]] = []
         self.outputs: tuple[str, ...] = ()                   # variables that are the result: OUT, INOUT, TABLE
@@ -158,6 +160,13 @@ class Runner:
     def is_record(self, name: str) -> bool:
         return isinstance(self.variables.get(name), Record) or (
             name in self.variables and self.variables.types.get(name, self) is None)
+
+
+def _is_column(sql: BaseSqlSession, relation: Node, name: str) -> bool:
+    found = sql.names().find(relation["relname"], relation.get("schemaname", "")) if relation.get("schemaname") not in (
+        "pg_catalog", "information_schema") else None
+    return found.column(name) is not None if isinstance(found, Table) else (
+        isinstance(found, View) and name in found.column_names)
 
 
 def _converted(value: Any, source: Type | None, target: Type | None) -> Any:

@@ -3,15 +3,15 @@
     INSERT INTO log (id, note) VALUES (NEW.id, note)      INSERT INTO log (id, note) VALUES ($1, $2)
 
 The parse tree tells where a variable may occur: as a ColumnRef, but not as the name of a table or of a target column.
-If a variable and a column have the same name, the variable wins; qualify the column with its table.
+A name of both a variable and a column means the column in LANGUAGE sql, and is refused in PL/pgSQL.
 """
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from phantomdb.core.query.errors import QueryError, UndefinedColumn
+from phantomdb.core.query.errors import AmbiguousColumn, QueryError, UndefinedColumn
 from phantomdb.core.query.values.json import write_json
 from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.sql.blocks import Piece
@@ -45,6 +45,8 @@ class Variables(dict[str, Any]):
         super().__init__()
         self.types: dict[str, Type | None] = {}
         self.labels: set[str] = set()
+        self.is_column: Callable[[Node, str], bool] = lambda _relation, _name: False
+        self.yields_to_columns = False
 
 
 class _Reference(NamedTuple):
@@ -103,6 +105,11 @@ class SqlText:
         return sorted([item for item in references if len(item.names) == 1 or item.names[0] not in relations],
                       key=lambda item: (item.start, -item.stop))
 
+    @cached_property
+    def _visible(self) -> dict[int, tuple[Node, ...]]:
+        """The relations whose columns each name may mean, by its location."""
+        return dict(_with_relations(self.statement.node, ()))
+
     def _span(self, node: Node, name_count: int) -> tuple[int, int]:
         """The span of a dotted name with `name_count` parts; with 0, that of a call."""
         tokens, start = self.statement.tokens, node.get("location", 0)
@@ -127,6 +134,12 @@ class SqlText:
             return f"CAST(${len(values)} AS {type_})" if is_open else f"${len(values)}"
 
         for start, stop, names, parent, function in self._references:
+            if len(names) == 1 and names[0] in variables and any(
+                    variables.is_column(relation, names[0]) for relation in self._visible.get(start, ())):
+                if variables.yields_to_columns:
+                    continue
+                raise AmbiguousColumn(f'column reference "{names[0]}" is ambiguous', column=names[0],
+                                      detail="It could refer to either a PL/pgSQL variable or a table column.")
             if len(names) > 1 and names[0] in variables.labels and names[0] not in variables:
                 names = names[1:]
             if start < until or names[0] not in variables:
@@ -156,6 +169,21 @@ class SqlText:
             parts.append((start, stop, text))
             until = stop
         return self.statement.with_replaced(parts) if parts else self.statement.text, values
+
+
+def _with_relations(part: Any, visible: tuple[Node, ...]) -> Iterator[tuple[int, tuple[Node, ...]]]:
+    """(location, relations around it) of each ColumnRef."""
+    if isinstance(part, list):
+        for item in part:
+            yield from _with_relations(item, visible)
+    elif isinstance(part, dict):
+        if "ColumnRef" in part:
+            yield part["ColumnRef"].get("location", 0), visible
+        items = [part.get(name) for name in ("fromClause", "usingClause", "sourceRelation")]
+        own = [node for kind, node, _ in _walk(items, "") if kind == "RangeVar"]
+        own += [part["relation"]] if "relname" in part.get("relation", ()) else []
+        for name, value in part.items():
+            yield from _with_relations(value, visible if name in ("selectStmt", "withClause") else (*visible, *own))
 
 
 def _walk(part: Any, parent: str) -> Iterator[tuple[str, Node, str]]:

@@ -66,6 +66,8 @@ def call(sql: BaseSqlSession, function: Function, arguments: Sequence[Any]) -> A
     runner = Runner(sql)
     variables = runner.variables
     variables.labels.add(function.name)
+    # definitions_functions.py writes the statements of LANGUAGE sql in this form
+    variables.yields_to_columns = function.block.startswith("BEGIN ") and function.block.endswith("; RETURN; END")
     for position, (parameter, value) in enumerate(zip(function.parameters, arguments, strict=True), 1):
         for name in filter(None, (parameter.name, f"${position}")):
             variables[name], variables.types[name] = value, parameter.type
