@@ -5,6 +5,7 @@ import os
 import signal
 import sys
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 # Compiled modules are kept, whatever the surroundings say: tests start hundreds of processes, and each would compile
 # everything anew.
@@ -14,6 +15,9 @@ sys.dont_write_bytecode = False
 import pytest  # noqa: E402
 from hypothesis import HealthCheck, settings  # noqa: E402
 
+if TYPE_CHECKING:
+    from released import Release
+
 # Timings never decide a test: a slow machine is not a bug. `make test` draws the same examples every time; other runs
 # draw new ones and keep what failed in .hypothesis.
 _relaxed = [HealthCheck.too_slow, HealthCheck.function_scoped_fixture]
@@ -22,6 +26,13 @@ settings.register_profile("ci", deadline=None, suppress_health_check=_relaxed, d
 settings.register_profile("long", deadline=None, suppress_health_check=_relaxed, max_examples=2000,
                           stateful_step_count=200)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "default"))
+
+
+@pytest.fixture(scope="session")
+def released() -> Release:
+    """The newest released commit, built. For long tests."""
+    from released import built
+    return built()
 
 
 @pytest.fixture

@@ -1,0 +1,60 @@
+"""A released version beside the present one, for tests of what was promised. conftest.py has the fixture `released`.
+
+Its commit is taken from git's history and compiled into build/released/ once, which takes minutes: such tests are long.
+It runs with this interpreter and its packages.
+"""
+from __future__ import annotations
+
+import fcntl
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+COMMIT = "799e944"
+
+
+class Release:
+    """subprocess.Popen([*release.python, "-m", "phantomdb.cli", ...]) runs it, from any folder."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.python = ["env", f"PYTHONPATH={folder}", "PYTHONSAFEPATH=1", sys.executable]
+
+
+def built(commit: str = COMMIT) -> Release:
+    """Skips the test if git's history does not have the commit."""
+    release = Release(ROOT / "build" / "released" / commit)
+    release.folder.parent.mkdir(parents=True, exist_ok=True)
+    with open(release.folder.with_suffix(".lock"), "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)                     # tests run side by side
+        if not (release.folder / "BUILT").exists():
+            _build(commit, release.folder)
+    found = _run(*release.python, "-c", "import phantomdb; print(phantomdb.__file__)", cwd=ROOT)
+    assert Path(found.strip()).is_relative_to(release.folder), found
+    return release
+
+
+def _build(commit: str, folder: Path) -> None:
+    if not shutil.which("git") or subprocess.run(["git", "cat-file", "-e", f"{commit}^{{commit}}"], cwd=ROOT,
+                                                 capture_output=True, check=False).returncode:
+        pytest.skip(f"the released commit {commit} is only in a git clone with the whole history")
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir()
+    _run("git", "archive", "--output", folder / "source.tar", commit, cwd=ROOT)
+    _run("tar", "-xf", "source.tar", cwd=folder)
+    _run(sys.executable, "setup.py", "-q", "build_ext", "--inplace", cwd=folder)
+    (folder / "BUILT").touch()
+
+
+def _run(*command: str | Path, cwd: Path) -> str:
+    """Without the settings of a checked build, which are meant for the present version."""
+    environment = {name: value for name, value in os.environ.items()
+                   if not name.startswith("PHANTOMDB_") and name != "PYTHONPATH"}
+    result = subprocess.run(command, cwd=cwd, env=environment, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, f"{command}\n{result.stdout[-4000:]}\n{result.stderr[-4000:]}"
+    return result.stdout
