@@ -8,6 +8,7 @@ after anything that cannot be replayed: DDL, an error inside the transaction, a 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core.errors import PhantomError, RetryableConflict
@@ -47,15 +48,22 @@ class History:
                 raise
             try:
                 result = self._again(call, conflict)
-            except RetryableConflict:
-                self._session.begin()
-                self._session.is_failed = True               # as after any error: the program has to roll back
+            except BaseException:
+                self._give_up()
                 raise
         except BaseException:
             self.spoil()
             raise
         self._keep(operation, call, result)
         return result
+
+    def _give_up(self) -> None:
+        """Leaves a failed transaction, as any error does, so that later statements cannot be committed alone."""
+        self.spoil()
+        with suppress(PhantomError):                         # the server is still away
+            if not self._session.in_transaction:
+                self._session.begin()
+        self._session.is_failed = True
 
     def commit(self) -> None:
         try:

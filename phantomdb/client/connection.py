@@ -17,8 +17,9 @@ import weakref
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.client.texts import Effect, effects_of
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, InvalidArgument, PhantomError
-from phantomdb.protocol.errors import CommitUnknown, ConnectionLost, NotLeader, TransactionLost, error_of
+from phantomdb.protocol.errors import AnswerLost, CommitUnknown, ConnectionLost, NotLeader, TransactionLost, error_of
 
 if TYPE_CHECKING:
     from phantomdb.protocol.link import Link
@@ -37,7 +38,6 @@ _OF_THE_LINK = frozenset(("next", "forget", "item", "mark", "rollback_to"))     
 _READING = frozenset(("find", "explain", "timestamp", "subscribe", "outcome", "begin", "isolation", "database",
                       "upload", "download", "export"))
 _READING_SQL = re.compile(r"\s*(select|values|table|show|explain)\b", re.IGNORECASE)
-_COMMIT = re.compile(r"\s*(commit|end)\b", re.IGNORECASE)
 _COMMITTED = ["rows", None, None, None, "COMMIT", -1, None, (), 0, None]
 
 
@@ -60,6 +60,7 @@ class ServerConnection:
         self._running = 0                                    # the number of the call that awaits its answer
         self._is_sent = False                                # whether any part of that call was sent
         self.is_inside = False                               # in a transaction of the call "begin"
+        self._is_lost = False                                # that one, or BEGIN's, and the program has yet to end it
         self.was_interrupted = False                         # the last call's outcome is unknown
         self.forgotten: list[int] = []                       # results that were dropped before their end
         self.is_open = True
@@ -173,6 +174,8 @@ class ServerConnection:
                 self._let_go()
 
     def _called(self, name: str, arguments: Sequence[Any]) -> list[Any]:
+        if self._is_lost:
+            return self._after_loss(name, arguments)
         number = next(self._numbers)
         self._is_sent = self.was_interrupted = False
         try:
@@ -199,21 +202,44 @@ class ServerConnection:
         if name == "run":                                    # the statement's number was lost with the link
             name, arguments = "sql", (next(text for text, cached in self.texts.items() if cached[0] == arguments[0]),
                                       *arguments[1:])
-        state, self.state = self.state, 0
-        is_inside, self.is_inside = self.is_inside, False
-        if is_inside or state & 3:
-            if name != "commit" and not (name == "sql" and state & 3 == 1 and _COMMIT.match(arguments[0])):
-                if name == "rollback":
-                    return ["done", None]
-                raise TransactionLost from None
+        state = self.state
+        if self.is_inside or state & 3:
+            effects = self._effects(name, arguments)
+            if Effect.COMMITS not in effects:
+                self._is_lost = True
+                return self._after_loss(name, arguments)
+            self.state, self.is_inside = 0, False
             committed = self._committed(lost, number)
+            if len(effects) > 1:
+                raise AnswerLost
             return ["done", committed] if name == "commit" else list(_COMMITTED)
+        self.state = 0
         if name in _OF_THE_LINK:
             raise lost
         if state & 4:
             raise ConnectionLost("the server was lost, and with it what this session had: temporary tables, locks, "
                                  "cursors or prepared statements") from None
         return self._again(lost, number, name, arguments)
+
+    def _effects(self, name: str, arguments: Sequence[Any]) -> list[Effect]:
+        """What a call does to the open transaction."""
+        if name == "sql" and not self.is_inside:
+            return effects_of(arguments[0])
+        return [{"commit": Effect.COMMITS, "rollback": Effect.ROLLS_BACK}.get(name, Effect.OTHER)]
+
+    def _after_loss(self, name: str, arguments: Sequence[Any]) -> list[Any]:
+        """A call in a transaction that was lost. Raises TransactionLost unless it rolls back."""
+        if name == "run":
+            name, arguments = "sql", (next(text for text, cached in self.texts.items() if cached[0] == arguments[0]),
+                                      *arguments[1:])
+        first, *others = self._effects(name, arguments)
+        if first in (Effect.COMMITS, Effect.ROLLS_BACK):
+            self.state, self.is_inside, self._is_lost = 0, False, False
+        if first is not Effect.ROLLS_BACK:
+            raise TransactionLost from None
+        if others:
+            return self._called(name, arguments)
+        return ["done", None] if name == "rollback" else [*_COMMITTED[:4], "ROLLBACK", *_COMMITTED[5:]]
 
     def with_rest(self, first: list[Any] | bytes, rest: int | None, text: str, parameters: Any) -> list[Any]:
         """All rows of a statement, or their Arrow streams, including the remaining pages. If the server is lost

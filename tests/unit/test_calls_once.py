@@ -281,6 +281,7 @@ def test_a_transaction_ends_with_its_connection(db: RemoteDatabase, monkeypatch:
         losing(db, monkeypatch, is_sent=True)
         with pytest.raises(TransactionLost):
             db.sql("INSERT INTO item VALUES (2, 2)")
+        db.sql("ROLLBACK")
     assert db.sql("SELECT * FROM item").fetchall() == []
 
 
@@ -351,8 +352,7 @@ def test_settings_go_along(server: Node, db: RemoteDatabase) -> None:
     for _ in range(2):
         server.stop()
         server.start()
-        with suppress(TransactionLost):
-            db.sql("SELECT 1")
+        db.sql("ROLLBACK")
         assert db.sql("SHOW timezone").fetchall() == [("Asia/Tokyo",)]
         assert db.sql("SHOW search_path").fetchall() == [("other, public",)]
 
