@@ -33,6 +33,7 @@ from phantomdb.frontends.document.errors import ConstraintFailure, DuplicateKey
 from phantomdb.frontends.document.expression_base import CHECK
 from phantomdb.frontends.document.filters import TRUE, Filter
 from phantomdb.frontends.document.paths import get
+from phantomdb.frontends.document.sizes import check_size
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.tables import ID, DocumentTable, document_table
 from phantomdb.frontends.document.values import Document
@@ -185,7 +186,8 @@ class Documents:
                      "keyPattern": dict(self.table.index_keys(index)), "ranges": len(access.ranges)}
         return plan
 
-    def validate(self, document: Document, validates: bool) -> None:
+    def validate(self, document: Document, validates: bool, old: Document | None = None) -> None:
+        check_size(document, old)
         if validates and self.table.validator is not None:
             self.table.validator.check(document)
 
@@ -259,7 +261,7 @@ class RowDocuments(Documents):
         row = self._row(match)
         if row is None or values.encode(document) == values.encode(match.document):
             return False
-        self.validate(document, validates)
+        self.validate(document, validates, match.document)
         with translated(self.table, document):
             self.writer.update(match.row_key, row, self.table.row(document, row))
         self._written = [document, *self._written[:1]]
@@ -382,6 +384,7 @@ class PlainDocuments(Documents):
             if ID not in document:
                 document[ID] = ObjectId()
             self.table.check_id(document[ID])
+            check_size(document)
             added.append(document)
         if self.plain.insert_many(self.core, added) < len(added):
             raise NotPlain
@@ -397,7 +400,7 @@ class PlainDocuments(Documents):
     def replace(self, match: Match, document: Document, *, validates: bool = True) -> bool:
         if self.table.validator is not None and values.encode(document) == values.encode(match.document):
             return False
-        self.validate(document, validates)
+        self.validate(document, validates, match.document)
         changed = self.plain.replace(self.core, match.row_key, match.data, document)
         if changed is None:
             raise NotPlain

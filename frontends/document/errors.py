@@ -98,6 +98,10 @@ class Overflow(WriteFailure):
     number, code_name, phantom_code = 15, "Overflow", "document_overflow"
 
 
+class DocumentTooLarge(WriteFailure):
+    number, code_name, phantom_code = 10334, "BSONObjectTooLarge", "document_too_large"
+
+
 class ExceededMemoryLimit(DocumentError):
     number, code_name, phantom_code = 146, "ExceededMemoryLimit", "document_memory_limit"
 

@@ -15,6 +15,7 @@ from phantomdb.core.query.fast.statements import FastChange
 from phantomdb.frontends.document.documents import Documents, PlainDocuments
 from phantomdb.frontends.document.filters import PLAIN
 from phantomdb.frontends.document.limits import check_of
+from phantomdb.frontends.document.sizes import check_size
 from phantomdb.frontends.document.tables import ID, DocumentTable, document_table
 from phantomdb.frontends.document.values import Document
 
@@ -99,7 +100,8 @@ class FastCollection(FastChange):
             row_key, data, document, _ = entry
             if change is None:
                 return (1, 1) if plain.delete(core, row_key, data) else None
-            changed = plain.replace(core, row_key, data, change(document))
+            check_size(new := change(document), document)
+            changed = plain.replace(core, row_key, data, new)
             return None if changed is None else (1, changed)
 
         counts: tuple[int, int] | None = self._run(session, apply, None)

@@ -30,6 +30,16 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
+@contextmanager
+def without_receipt(session: Session) -> Iterator[None]:
+    """For a commit that prepares a change and may be repeated: the call's receipt is for the change itself."""
+    commits, session.commits = session.commits, None
+    try:
+        yield
+    finally:
+        session.commits = commits
+
+
 class Reading:
     """The documents at one snapshot, for a `with` block; None if the collection does not exist."""
 
@@ -151,7 +161,9 @@ class CollectionRunner:
     def prepare_fast(self, core: Session) -> None:
         """Creates the collection before the first of many documents, so that they can take the fast path."""
         if find(core, core.catalog, self.name) is None:
-            core.run(lambda rows: table_in(core, rows, self.name) or create(core, rows, self.name, least=Role.WRITER))
+            with without_receipt(core):
+                core.run(lambda rows: table_in(core, rows, self.name) or create(
+                    core, rows, self.name, least=Role.WRITER))
         with self.read():
             pass
 

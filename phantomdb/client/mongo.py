@@ -4,18 +4,20 @@
     client.shop.item.insert_one({"name": "cup"})
 
 They are PyMongo's own classes, since the folder's server also speaks MongoDB's protocol (frontends/document/wire). This
-module works out the address, and starts a new server if the old one was killed.
+module works out the address, and starts a new server if the old one was killed. A cluster is a replica set to PyMongo.
 """
 from __future__ import annotations
 
 import os
+import re
 import threading
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any
 from urllib.parse import parse_qs, quote, unquote
 
 import pymongo
-from pymongo.errors import ConfigurationError
+from pymongo.errors import ConfigurationError, ConnectionFailure, OperationFailure
 from pymongo.monitoring import (
     ServerHeartbeatFailedEvent,
     ServerHeartbeatListener,
@@ -24,7 +26,6 @@ from pymongo.monitoring import (
 )
 
 from phantomdb.client.folder import server_of
-from phantomdb.client.mongo_reads import Database, Reads, quick_database
 from phantomdb.client.servers import mistaken
 from phantomdb.core.errors import PhantomError
 from phantomdb.protocol.servers import PORT, split_url
@@ -32,6 +33,10 @@ from phantomdb.protocol.sockets import PATH_BYTES_MAX, SOCKET_NAME
 
 Target = str | os.PathLike[str]
 DATABASE = "main"                        # the default, as in connect()
+PROBE_S = 1.0
+# PyMongo gives up the calls that wait for a node when its heartbeat times out. By default that takes 20 s.
+FOLLOWING = {"heartbeatFrequencyMS": 500, "connectTimeoutMS": 1500}
+_HAS_PORT = re.compile(r":\d+$")
 
 
 class _FolderServer(ServerHeartbeatListener):
@@ -77,25 +82,42 @@ def _arguments(target: Target | Sequence[Target] | None, port: int | None, optio
     if not isinstance(target, str | os.PathLike) or not os.fspath(target):
         raise ConfigurationError("the folder of a database is expected, or phantomdb://[KEY@]host[:port][/database]")
     text = os.fspath(target)
-    options.setdefault("directConnection", True)
     if mistake := mistaken(text):
         raise ConfigurationError(mistake)
     if "://" not in text:
         server = _FolderServer(os.path.abspath(text))
         options["event_listeners"] = [*(options.get("event_listeners") or ()), server]
-        return {**options, "host": f"mongodb://{quote(server.address, safe='')}/{DATABASE}"}
+        return {"directConnection": True, **options, "host": f"mongodb://{quote(server.address, safe='')}/{DATABASE}"}
     parts = split_url(text)
-    if parts.scheme != "phantomdb" or not parts.hostname:
+    key, _, hosts = parts.netloc.rpartition("@")
+    if parts.scheme != "phantomdb" or not hosts:
         raise ConfigurationError(f"{text} is not a PhantomDB address: phantomdb://[KEY@]host[:port][/database], or a "
                                  "folder; for a MongoDB server, use pymongo.MongoClient")
-    if "," in parts.netloc or "server" in parse_qs(parts.query):
-        raise ConfigurationError("PyMongo's clients talk to one server, and encrypt by TLS: phantomdb serve "
-                                 "--certificate, and tls=true&tlsCAFile=... here in place of server=...")
-    if parts.username:
-        options |= {"username": "key", "password": unquote(parts.username), "authMechanism": "PLAIN"}
-    host = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
+    query = {name.lower() for name in parse_qs(parts.query)}
+    if "server" in query:
+        raise ConfigurationError("PyMongo's clients encrypt by TLS: phantomdb serve --certificate, and "
+                                 "tls=true&tlsCAFile=... here in place of server=...")
+    if key:
+        options |= {"username": "key", "password": unquote(key), "authMechanism": "PLAIN"}
+    nodes = [node if _HAS_PORT.search(node) else f"{node}:{port or PORT}" for node in hosts.split(",")]
     rest = (parts.path.strip("/") or DATABASE) + (f"?{parts.query}" if parts.query else "")
-    return {**options, "host": f"mongodb://{host}:{parts.port or port or PORT}/{rest}"}
+    options["host"] = f"mongodb://{','.join(nodes)}/{rest}"
+    given = query | {name.lower() for name in options}
+    if len(nodes) == 1 and not given & {"directconnection", "replicaset"} and _stands_alone(options):
+        return {**options, "directConnection": True}
+    return {**{name: value for name, value in FOLLOWING.items() if name.lower() not in given}, **options}
+
+
+def _stands_alone(options: dict[str, Any]) -> bool:
+    """Whether the server answers, and is not a node of a cluster. Its client then stays with it if it becomes one;
+    otherwise PyMongo would drop a server that changes its kind."""
+    if options.get("connect") is False:
+        return False
+    own = {name: value for name, value in options.items() if name == "host" or name.lower().startswith(("tls", "ssl"))}
+    with suppress(ConnectionFailure, OperationFailure), pymongo.timeout(PROBE_S), pymongo.MongoClient[Any](
+            directConnection=True, **own) as client:
+        return "setName" not in client.admin.command("hello")
+    return False
 
 
 class MongoClient(pymongo.MongoClient[dict[str, Any]]):
@@ -104,16 +126,6 @@ class MongoClient(pymongo.MongoClient[dict[str, Any]]):
 
     def __init__(self, host: Target | Sequence[Target] | None = None, port: int | None = None, **options: Any) -> None:
         super().__init__(**_arguments(host, port, options))
-        self._reads = Reads(self)
-
-    def get_database(self, *args: Any, **kwargs: Any) -> Database:
-        return quick_database(super().get_database(*args, **kwargs))
-
-    def get_default_database(self, *args: Any, **kwargs: Any) -> Database:
-        return quick_database(super().get_default_database(*args, **kwargs))
-
-    def __getitem__(self, name: str) -> Database:
-        return quick_database(super().__getitem__(name))
 
 
 class AsyncMongoClient(pymongo.AsyncMongoClient[dict[str, Any]]):

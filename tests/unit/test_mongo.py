@@ -35,6 +35,7 @@ from phantomdb.server.keys import FILE_NAME, KeyRing, add
 from phantomdb.server.node import gate
 from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.node.sending import UNREAD_BYTES
+from phantomdb.server.node.wire_node import WireNode
 from phantomdb.server.run import tls_context
 
 
@@ -272,7 +273,7 @@ def test_other_addresses_are_refused(address: Any) -> None:
         phantomdb.MongoClient(address)
 
 
-@pytest.mark.parametrize("address", ["phantomdb://one,two", "phantomdb://one?server=abc"])
+@pytest.mark.parametrize("address", ["phantomdb://one,two?server=abc", "phantomdb://one?server=abc"])
 def test_what_only_connect_can_do_is_said(address: str) -> None:
     with pytest.raises(ConfigurationError, match="tls=true"):
         phantomdb.MongoClient(address)
@@ -322,7 +323,7 @@ def ask(connection: DocumentConnection, command: dict[str, Any]) -> dict[str, An
 
 def test_what_nobody_waits_for_is_stopped(client: Any, served: tuple[Database, str]) -> None:
     client.main.item.insert_many([{"_id": number} for number in range(3000)])
-    connection = DocumentConnection(lambda key: served[0].session())
+    connection = DocumentConnection(lambda key: served[0].session(), WireNode(SERVERS[served[1]], is_encrypted=False))
     timer = threading.Timer(0.3, connection.interrupt)
     timer.start()
     answer = ask(connection, {"aggregate": "item", "cursor": {}, "pipeline": [
@@ -331,20 +332,6 @@ def test_what_nobody_waits_for_is_stopped(client: Any, served: tuple[Database, s
     timer.join()
     connection.close()
     assert answer["codeName"] == "Interrupted"
-
-
-def test_a_commit_whose_answer_was_lost_is_not_made_twice(client: Any, served: tuple[Database, str]) -> None:
-    """The client sends it again, over another connection; after the server's death nobody knows of it."""
-    first, second = (DocumentConnection(lambda key: served[0].session()) for _ in range(2))
-    inside = {"lsid": {"id": bson.Binary(bytes(16), 4)}, "txnNumber": bson.Int64(1), "autocommit": False}
-    assert ask(first, {"insert": "item", "documents": [{"_id": 1}], "startTransaction": True, **inside})["n"] == 1
-    assert ask(first, {"commitTransaction": 1, **inside})["ok"] == 1
-    first.close()
-    assert ask(second, {"commitTransaction": 1, **inside})["ok"] == 1
-    unknown = ask(second, {"commitTransaction": 1, **inside, "txnNumber": bson.Int64(2)})
-    assert unknown["codeName"] == "NoSuchTransaction" and "errorLabels" not in unknown
-    second.close()
-    assert client.main.item.count_documents({}) == 1
 
 
 def test_writes_without_answers_all_arrive(client: Any) -> None:

@@ -2,9 +2,13 @@
 
     messages.py       commands and answers as bytes
     command.py        one command: its name, its collection, its options
-    connection.py     one client: its login, its transactions, errors as answers
+    connection.py     one client: its login, and where each of its commands runs
+    failures.py       errors as answers
+    node.py           what a connection asks of its server: the leader, receipts
     context.py        the session and the collections that a command uses
-    shared.py         cursors and transactions, which any connection of a client may continue
+    shared.py         what outlives a connection, until it expires
+    sessions.py       a client's numbered writes and transactions
+    cursors.py        documents that a client fetches in batches
     collections.py    commands about the documents of a collection
     changes.py        commands that change them
     many.py           changes of several collections in one

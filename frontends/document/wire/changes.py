@@ -10,8 +10,8 @@ from phantomdb.frontends.document import bulk
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.documents import Documents
 from phantomdb.frontends.document.errors import CommandNotSupported, DocumentError, FailedToParse
-from phantomdb.frontends.document.operations import Outcome
-from phantomdb.frontends.document.values import Document
+from phantomdb.frontends.document.operations import Outcome, Update
+from phantomdb.frontends.document.values import MISSING, Document
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
 
@@ -174,24 +174,24 @@ def find_and_modify(context: Context, command: Command) -> dict[str, Any]:
     removes, upsert, gives_new = command.take("remove"), command.take("upsert", False), command.take("new", False)
     options = {"projection": command.take("fields"), "sort": command.take("sort"), "hint": command.take("hint"),
                "let": command.take_variables(), "collation": command.take("collation")}
-    array_filters = command.take("arrayFilters")
-    if command.take("bypassDocumentValidation"):
-        raise CommandNotSupported("findAndModify: the argument bypassDocumentValidation is not supported")
+    array_filters, validates = command.take("arrayFilters"), not command.take("bypassDocumentValidation", False)
     command.done()
     if removes:
+        if change is not None or upsert or gives_new:
+            raise FailedToParse("remove=true cannot be combined with an update, upsert=true or new=true")
         document = collection.find_one_and_delete(filter_, **options)
         return {"lastErrorObject": {"n": int(document is not None)}, "value": document, "ok": 1.0}
     if change is None:
         raise FailedToParse("Either an update or remove=true must be specified")
+    operation = Update(filter_, change, is_replacement=not is_update(change), upsert=upsert, validates=validates,
+                       array_filters=array_filters, gives_new=bool(gives_new), **options)
     if upsert:
         context.make_database()
-    if is_update(change):
-        document = collection.find_one_and_update(filter_, change, upsert=upsert, return_document=gives_new,
-                                                  array_filters=array_filters, **options)
-    else:
-        document = collection.find_one_and_replace(filter_, change, upsert=upsert, return_document=gives_new, **options)
-    return {"lastErrorObject": {"n": int(document is not None), "updatedExisting": document is not None},
-            "value": document, "ok": 1.0}
+    outcome = collection._runner.write(None, operation.run, creates=operation.creates) or Outcome()
+    told = {"n": outcome.matched, "updatedExisting": outcome.matched > 0}
+    if outcome.upserted is not MISSING:
+        told |= {"n": 1, "upserted": outcome.upserted}
+    return {"lastErrorObject": told, "value": outcome.document, "ok": 1.0}
 
 
 COMMANDS = {"insert": insert, "update": update, "delete": delete, "findAndModify": find_and_modify,

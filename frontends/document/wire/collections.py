@@ -4,12 +4,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from bson import Int64
+
 from phantomdb.frontends.document.cursor import refuse_collation
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, FailedToParse
 from phantomdb.frontends.document.pipelines import writes
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
-from phantomdb.frontends.document.wire.shared import ChangeCursor
+from phantomdb.frontends.document.wire.cursors import ChangeCursor
 
 _COUNT = {"$group": {"_id": 1, "n": {"$sum": 1}}}            # PyMongo's count_documents()
 _NO_COLLECTION = "aggregate"             # the collection's name if the pipeline begins with $documents
@@ -22,7 +24,6 @@ def find(context: Context, command: Command) -> dict[str, Any]:
     command.done()
     if options == {"limit": 1} and isinstance(filter_, Mapping):
         document = collection.find_one(filter_)
-        command.is_find_one = command.max_time_ms is None
         return context.first_batch(command, iter(() if document is None else (document,)), 1)
     return context.first_batch(command, iter(collection.find(filter_, **options)), count, is_single=is_single)
 
@@ -81,7 +82,7 @@ def _watch(context: Context, command: Command, pipeline: list[Any], options: dic
     cursor = ChangeCursor(events, f"{command.database}.{command.value}", context.session.user)
     try:
         batch = cursor.batch(0)
-        return context.keep(cursor, batch)
+        return context.keep(command, cursor, batch)
     except BaseException:
         cursor.close()
         raise
@@ -91,14 +92,14 @@ def get_more(context: Context, command: Command) -> dict[str, Any]:
     command.take("collection")
     count = command.take("batchSize")
     command.done()
-    return context.shared.more(int(command.value), context.session.user, count, command.max_time_ms)
+    return context.shared.cursors.more(int(command.value), context.session.user, count, command.max_time_ms)
 
 
 def kill_cursors(context: Context, command: Command) -> dict[str, Any]:
-    numbers = [int(number) for number in command.take("cursors", [])]
+    numbers, user = set(command.take("cursors", [])), context.session.user
     command.done()
-    killed = context.shared.kill(numbers, context.session.user)
-    return {"cursorsKilled": killed, "cursorsNotFound": [number for number in numbers if number not in killed],
+    killed = context.shared.cursors.kill(lambda number, cursor: number in numbers and cursor.user == user)
+    return {"cursorsKilled": list(map(Int64, killed)), "cursorsNotFound": list(map(Int64, numbers - set(killed))),
             "cursorsAlive": [], "cursorsUnknown": [], "ok": 1.0}
 
 

@@ -4,12 +4,13 @@ from __future__ import annotations
 from typing import Any
 
 from phantomdb.frontends.document.cursor import refuse_others
-from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, FailedToParse
+from phantomdb.frontends.document.errors import CommandNotSupported, FailedToParse, InvalidOptions
 from phantomdb.frontends.document.expressions import compile_expression
 
-# Options of sessions and of read and write concerns. All commands read and write with the strictest concern.
+# Options of sessions and of read and write concerns. Every read sees all acknowledged commits, whatever it asks for.
 _OF_SERVERS = ("lsid", "txnNumber", "autocommit", "startTransaction", "readConcern", "writeConcern", "$readPreference",
-               "$clusterTime", "apiVersion", "apiStrict", "apiDeprecationErrors", "recoveryToken")
+               "$clusterTime", "apiVersion", "apiStrict", "apiDeprecationErrors", "recoveryToken",
+               "bypassEmptyTsReplacement")   # an empty timestamp always stays empty
 
 
 class Command:
@@ -22,16 +23,22 @@ class Command:
         self.name = next(iter(document))
         self.value = document.pop(self.name)
         self.database: str = document.pop("$db", "admin")
-        self.session: bytes | None = _session_of(document.get("lsid"))
-        self.number = int(document.get("txnNumber", 0))
+        self.session: bytes | None = session_of(document.get("lsid"))
+        self.number = int(document["txnNumber"]) if "txnNumber" in document else None
         self.is_in_transaction = document.get("autocommit") is False
+        self.ends_transaction = self.name in ("commitTransaction", "abortTransaction")
+        if (self.is_in_transaction or self.ends_transaction or self.number is not None) and (
+                self.number is None or self.session is None):
+            raise InvalidOptions("a transaction or a retryable write needs an lsid and a txnNumber")
         self.starts_transaction = bool(document.get("startTransaction"))
         self.max_time_ms: int | None = document.pop("maxTimeMS", None) or None
         if document.get("readConcern", {}).get("level") == "snapshot" and not self.is_in_transaction:
             raise CommandNotSupported("sessions with snapshot=True are not supported; a transaction reads one snapshot")
-        if isinstance(count := document.get("writeConcern", {}).get("w"), int) and count > 1:
-            raise BadValue("cannot use 'w' > 1 when a host is not replicated")
-        self.is_find_one = False                             # find with a filter and no other option
+        concern = document.get("writeConcern", {})
+        self.copies: int | str = concern.get("w", 1)         # nodes that must have the write, or "majority"
+        self.needs_disk = bool(concern.get("j", self.copies == "majority") or concern.get("fsync"))
+        self.takes_follower = document.get("$readPreference", {}).get("mode", "primary") != "primary"
+        self.has_begun = False                               # it may have changed something
         self._options = {name: value for name, value in document.items() if name not in _OF_SERVERS}
 
     @property
@@ -44,6 +51,9 @@ class Command:
     def take(self, name: str, default: Any = None) -> Any:
         value = self._options.pop(name, None)
         return default if value is None else value
+
+    def peek(self, name: str) -> Any:
+        return self._options.get(name)
 
     def take_variables(self) -> dict[str, Any] | None:
         """The variables of `let`, which are constants or constant expressions."""
@@ -65,6 +75,6 @@ class Command:
         refuse_others(self.name, self._options)
 
 
-def _session_of(lsid: Any) -> bytes | None:
+def session_of(lsid: Any) -> bytes | None:
     identity = lsid.get("id") if isinstance(lsid, dict) else None
     return getattr(identity, "bytes", None) or (bytes(identity) if isinstance(identity, bytes) else None)

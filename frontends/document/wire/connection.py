@@ -1,84 +1,57 @@
 """One client: reads commands and writes answers.
 
-    hello, saslStart    greeting and login
-    a command           runs in the session of this connection, or of a transaction
+    hello, saslStart    greeting and login, at every node of a cluster
+    a command           runs on the leader, in the session of this connection or of a transaction
     an error            is an answer with MongoDB's code; it ends the transaction
 """
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from bson.errors import BSONError
-from pymongo.errors import BulkWriteError, OperationFailure, PyMongoError
-
-from phantomdb.core.errors import CorruptionError, DatabaseClosed, LimitExceeded, PhantomError, RetryableConflict
+from phantomdb.core.errors import CommitUnknown, CorruptionError, NotLeader, PhantomError
 from phantomdb.core.query.cancellation import Cancellation
-from phantomdb.core.query.errors import InsufficientPrivilege, StatementCancelled, StatementTimeout
-from phantomdb.frontends.document.errors import DocumentError
+from phantomdb.core.roles import Role
+from phantomdb.frontends.document.pipelines import writes
+from phantomdb.frontends.document.sizes import limited_sizes
+from phantomdb.frontends.document.values import Document
 from phantomdb.frontends.document.watching import now
 from phantomdb.frontends.document.wire import changes, collections, definitions, many, profile, server
-from phantomdb.frontends.document.wire.cached_finds import CachedFinds
-from phantomdb.frontends.document.wire.command import Command
+from phantomdb.frontends.document.wire.command import Command, session_of
 from phantomdb.frontends.document.wire.context import Context
-from phantomdb.frontends.document.wire.messages import Request, answer, has_message, requests
+from phantomdb.frontends.document.wire.cursors import ChangeCursor
+from phantomdb.frontends.document.wire.failures import AuthenticationFailed, CommandNotFound, failure
+from phantomdb.frontends.document.wire.messages import Request, answer, has_message, heartbeat, requests
 from phantomdb.frontends.document.wire.shared import Shared
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
+    from phantomdb.frontends.document.wire.node import Node
+    from phantomdb.frontends.document.wire.sessions import ClientSession
 
-_COMMANDS: dict[str, Callable[[Context, Command], dict[str, Any]]] = {
+Run = Callable[[Context, Command], Document]
+_COMMANDS: dict[str, Run] = {
     **collections.COMMANDS, **changes.COMMANDS, **many.COMMANDS, **definitions.COMMANDS, **profile.COMMANDS}
-# MongoDB's code and name for errors that are not DocumentErrors.
-_NUMBERS: tuple[tuple[type[Exception], int, str], ...] = (
-    (RetryableConflict, 112, "WriteConflict"), (StatementTimeout, 50, "MaxTimeMSExpired"),
-    (StatementCancelled, 11601, "Interrupted"), (InsufficientPrivilege, 13, "Unauthorized"),
-    (DatabaseClosed, 91, "ShutdownInProgress"), (LimitExceeded, 257, "TransactionTooLarge"),
-    (TypeError, 14, "TypeMismatch"), (ValueError, 2, "BadValue"), (PyMongoError, 2, "BadValue"),
-    (BSONError, 22, "InvalidBSON"))
-
-
-class NoSuchTransaction(DocumentError):
-    number, code_name, phantom_code = 251, "NoSuchTransaction", "document_no_transaction"
-
-
-class CommandNotFound(DocumentError):
-    number, code_name, phantom_code = 59, "CommandNotFound", "document_no_command"
-
-
-class AuthenticationFailed(DocumentError):
-    number, code_name, phantom_code = 18, "AuthenticationFailed", "document_not_authenticated"
-
-
-class OpenTransaction:
-    """The transaction of a client's session. `context` None: it is committed, and the client may repeat the commit."""
-
-    def __init__(self, context: Context, number: int) -> None:
-        self.context: Context | None = context
-        self.number = number
-        self.mutex = threading.Lock()
-        self.connection: DocumentConnection | None = None    # the last that used it
+_READS = {"find", "count", "distinct", "explain", "listDatabases", "listCollections", "listIndexes", "collStats"}
+_SESSION_ENDS = ("endSessions", "killSessions", "killAllSessions")
 
 
 class DocumentConnection:
-    """`login`: (key or None) -> core session. `once`: runs a change that its client may send again only once,
-    identified by the client's session and the number in it; see _run_once()."""
+    """`login`: (key or None) -> core session. `last`: the name of the last command, and of its error or None."""
 
-    def __init__(self, login: Callable[[str | None], Session], once: Callable[..., dict[str, Any]] | None = None
-                 ) -> None:
+    def __init__(self, login: Callable[[str | None], Session], node: Node) -> None:
         self.is_open = True
-        self._login, self._once, self._received, self._message = login, once, bytearray(), b""
+        self.last: tuple[str, str | None] = "", None
+        self._login, self._node, self._received = login, node, bytearray()
         self._context: Context | None = None                 # None until the login
-        self._running = Cancellation()                       # cancels the last command
-        self._finds = CachedFinds()
+        self._credentials: Request | None = None             # the login, for the leader if commands are forwarded
+        self._running = Cancellation()                       # cancels the running command
 
     def receive(self, data: bytes) -> bytes:
         """Adds received bytes and returns the answer to the first message, or b"" if it is incomplete or needs none.
         While has_more is true, receive(b"") answers the next one. CorruptionError, LimitExceeded: close the
         connection."""
-        self._message = b"" if self._received else data      # usually a whole message
         self._received += data
         request = next(requests(self._received), None)
         return b"" if request is None else self._answer(request)
@@ -88,98 +61,123 @@ class DocumentConnection:
         return has_message(self._received)
 
     def answer_at_once(self, data: bytes) -> bytes | None:
-        """The answer to a message that a cached find can answer immediately; None: pass the message to receive()."""
-        return None if self._context is None or self._received else self._finds.answer(self._context, data)
+        """The answer to a driver's heartbeat, which must not wait for other commands: a driver takes a late answer for
+        the server's death. None: pass the bytes to receive()."""
+        if self._received or (found := heartbeat(data, server.HELLOS)) is None:
+            return None
+        return answer(found[0], server.hello(found[1], self._node.topology()))
 
     def interrupt(self) -> None:
         """Ends the running command with an error. Any thread may call it."""
         self._running.cancel()
 
     def close(self) -> None:
-        """Rolls back the open transactions of a client that has disconnected."""
-        self.is_open = False
-        context, self._context = self._context, None
-        if context is not None:
-            for key, transaction in list(context.shared.transactions.items()):
-                if transaction.connection is self and transaction.context is not None:       # otherwise it is committed
-                    context.shared.transactions.pop(key, None)
-                    _end(transaction)
-            context.shared.left()
+        """Cursors and transactions stay: they belong to the client's session, which other connections continue."""
+        self.is_open, self._context = False, None
+        self._node.close()
 
     # ---------------------------------------------------------------- answers
 
     def _answer(self, request: Request) -> bytes:
-        command = None
+        command, self._running, self.last = None, Cancellation(), ("", None)
         try:
             command = Command(document := request.document())
-            reply = answer(request, self._run(command, document))
+            self.last = command.name, None
+            reply = self._here_or_at_leader(request, command, document)
         except (CorruptionError, MemoryError):
             raise
         except Exception as error:                           # noqa: BLE001 - the client gets it
-            # An unknown commit may have succeeded in a server that was killed, so the transaction must not run again.
-            is_undone = command is not None and command.is_in_transaction and (
-                command.name != "commitTransaction" or isinstance(error, RetryableConflict))
-            reply = answer(request, _failure(error, is_undone))
+            failed = failure(error, command)
+            self.last, reply = (self.last[0], failed["codeName"]), answer(request, failed)
+        self._running = Cancellation()                       # a cursor keeps the command's, and outlives the connection
         return reply if request.is_answered else b""
 
-    def _run(self, command: Command, document: dict[str, Any]) -> dict[str, Any]:
+    def _here_or_at_leader(self, request: Request, command: Command, document: Document) -> bytes:
+        try:
+            return answer(request, self._run(request, command, document))
+        except (NotLeader, CommitUnknown):
+            may_repeat = not command.has_begun or command.number is not None
+            reply = self._node.forward(request, self._credentials, self._running) if may_repeat else None
+            if reply is None:
+                raise
+            return reply
+
+    def _run(self, request: Request, command: Command, document: Document) -> Document:
         match command.name:
-            case "hello" | "isMaster" | "ismaster":
-                return server.hello(command.name)
+            case name if name in server.HELLOS:
+                return server.hello(name, self._node.topology())
             case "buildInfo" | "buildinfo":
                 return server.build_info()
             case "saslStart":
-                return self._authenticate(command)
-            case "endSessions" | "refreshSessions" | "killSessions" | "logout":
+                return self._authenticate(request, command)
+            case "refreshSessions" | "logout":
                 return {"ok": 1.0}
-        context = self._logged_in()
-        self._running = Cancellation()                       # a cursor that outlives the command keeps its own
-        began_s = time.monotonic()
-        reply = self._run_command(context, command)
+        context = self._context or self._enter(None)
+        engine, began_s = context.session.engine, time.monotonic()
+        server.check_write_concern(command.copies, None if command.copies == 1 else self._node.topology())
+        try:
+            with limited_sizes():
+                reply = self._run_command(context, command)
+        finally:
+            context.shared.watch()
+        if command.needs_disk:
+            engine.store.sync()
         if context.shared.profiles:
-            profile.note(context, command, document, time.monotonic() - began_s)
-        return {**reply, "operationTime": now(context.session.engine)}
+            profile.note(context.shared, command, document, time.monotonic() - began_s, self._node.has_keys)
+        return {**reply, "operationTime": now(engine)}
 
-    def _run_command(self, context: Context, command: Command) -> dict[str, Any]:
+    def _run_command(self, context: Context, command: Command) -> Document:
         if command.name == "ping":
             return {"ok": 1.0}
         if command.name in ("serverStatus", "getCmdLineOpts", "getParameter"):
             return server.status(command.name)
-        if command.name in ("commitTransaction", "abortTransaction"):
-            return self._end_transaction(context, command)
+        if command.name in _SESSION_ENDS:
+            return self._end_sessions(context, command)
         run = _COMMANDS.get(command.name)
-        if run is None:
+        if run is None and not command.ends_transaction:
             raise CommandNotFound(f"no such command: '{command.name}'")
-        if command.is_in_transaction:
-            return self._run_inside(context, command, run)
-        self._prepare(context, command)
-        reply = run(context, command) if not command.number or self._once is None else self._run_once(
-            self._once, context, command, run)
-        if command.is_find_one:
-            self._finds.learn(self._message, context.collection(command), f"{command.database}.{command.value}")
-        return reply
+        if command.number is None or command.session is None:
+            assert run is not None
+            self._require_leader(context, command)
+            return self._start(run, context, command)
+        session = context.shared.sessions.get(context.session.user, command.session)
+        with session.turn(self, self._running):
+            try:
+                self._node.require(reads_anywhere=False)
+            except NotLeader:
+                session.abort()
+                raise
+            if run is None:
+                return self._end_transaction(session, context, command, command.number)
+            if command.is_in_transaction:
+                return self._run_inside(session, context, command, run, command.number)
+            return self._run_once(session, context, command, run, command.number)
 
-    @staticmethod
-    def _run_once(once: Callable[..., dict[str, Any]], context: Context, command: Command,
-                  run: Callable[[Context, Command], dict[str, Any]]) -> dict[str, Any]:
-        """Runs a numbered change once: PyMongo sends it again with the same number if the answer is lost."""
-        options = command.all()
+    def _require_leader(self, context: Context, command: Command) -> None:
+        """NotLeader, unless this node leads or a follower may answer. A cursor has its snapshot and goes on wherever it
+        is, but a change stream would fall silent on a node that is cut off: its client resumes it at the leader."""
+        cursors = context.shared.cursors
+        numbers = [command.value] if command.name == "getMore" else (
+            command.peek("cursors") or [] if command.name == "killCursors" else [])
+        cursor = cursors.get(numbers[0]) if numbers else None
+        if cursor is not None and not (isinstance(cursor, ChangeCursor) and command.name == "getMore"):
+            return
+        try:
+            self._node.require(reads_anywhere=command.takes_follower and _only_reads(command))
+        except NotLeader:
+            cursors.kill(lambda _, other: other is cursor and other.user == context.session.user)
+            raise
 
-        def work() -> dict[str, Any]:
-            command.give(options)                            # after a conflict it runs again
-            return run(context, command)
-
-        return once(context.session, context.session.user.encode() + b"\0" + (command.session or b""), command.number,
-                    work, lambda error: _failure(error, False))
-
-    def _prepare(self, context: Context, command: Command) -> None:
+    def _start(self, run: Run, context: Context, command: Command) -> Document:
         session = context.session
         session.name, session.within = command.database, self._running
         session.statement_timeout_s = None if command.max_time_ms is None else command.max_time_ms / 1000
+        command.has_begun = True
+        return run(context, command)
 
     # ---------------------------------------------------------------- login
 
-    def _authenticate(self, command: Command) -> dict[str, Any]:
+    def _authenticate(self, request: Request, command: Command) -> Document:
         """Logs in with the mechanism PLAIN, where the password is a key of the server. AuthenticationFailed."""
         if command.take("mechanism") != "PLAIN":
             raise AuthenticationFailed("use authMechanism=PLAIN with a key as password")
@@ -188,96 +186,71 @@ class DocumentConnection:
             self._enter(key)
         except PhantomError as error:
             raise AuthenticationFailed(str(error)) from None
+        self._credentials = request
         return {"conversationId": 1, "done": True, "payload": b"", "ok": 1.0}
-
-    def _logged_in(self) -> Context:
-        return self._context or self._enter(None)
 
     def _enter(self, key: str | None) -> Context:
         session = self._login(key)
-        shared = session.engine.shared(Shared)
-        if self._context is None:
-            shared.joined()
-        self._context = Context(session.another(), shared)
+        self._context = Context(session.another(), session.engine.shared(Shared))
         return self._context
 
-    # ---------------------------------------------------------------- transactions
+    # ---------------------------------------------------------------- sessions
 
-    def _run_inside(self, context: Context, command: Command, run: Callable[[Context, Command], dict[str, Any]]
-                    ) -> dict[str, Any]:
+    def _run_once(self, session: ClientSession, context: Context, command: Command, run: Run, number: int) -> Document:
+        """Runs a retryable write: the driver sends it again with the same number if the answer is lost."""
+        options = command.all()
+
+        def work() -> Document:
+            command.give(options)                            # after a conflict it runs again
+            return self._start(run, context, command)
+
+        return session.write(self._node, context, number, work)
+
+    def _run_inside(self, session: ClientSession, context: Context, command: Command, run: Run, number: int
+                    ) -> Document:
         """Runs a command in a client's transaction, which the first command begins and any error ends."""
-        key = context.session.user, command.session or b""
-        transactions = context.shared.transactions
         if command.starts_transaction:
-            if (before := transactions.pop(key, None)) is not None:
-                _end(before)
-            inside = Context(context.session.another(), context.shared)
-            inside.session.begin()
-            context.shared.forget_committed()
-            transactions[key] = OpenTransaction(inside, command.number)
-        transaction = self._transaction(context, command)
-        with transaction.mutex:
-            inside_context = transaction.context
-            assert inside_context is not None
-            transaction.connection = self
-            self._prepare(inside_context, command)
-            try:
-                reply = run(inside_context, command)
-            except BaseException:
-                transactions.pop(key, None)
-                _end(transaction)
-                raise
-            if "writeErrors" in reply:
-                transactions.pop(key, None)
-                _end(transaction)
-            return reply
+            session.begin(self._node, Context(context.session.another(), context.shared), number)
+        inside = session.require(self._node, context, number)
+        try:
+            reply = self._start(run, inside, command)
+        except BaseException:
+            session.abort()
+            raise
+        if "writeErrors" in reply or reply.get("nErrors"):
+            session.abort()
+        return reply
 
-    def _transaction(self, context: Context, command: Command) -> OpenTransaction:
-        """The transaction of a command. NoSuchTransaction."""
-        key = context.session.user, command.session or b""
-        transaction: OpenTransaction | None = context.shared.transactions.get(key)
-        if transaction is None or transaction.number != command.number or (
-                transaction.context is None and command.name != "commitTransaction"):
-            raise NoSuchTransaction(f"Transaction {command.number} has been aborted, or has ended.")
-        return transaction
+    def _end_transaction(self, session: ClientSession, context: Context, command: Command, number: int) -> Document:
+        if command.name == "commitTransaction":
+            session.commit(self._node, context, number)
+        else:
+            session.require(self._node, context, number)
+            session.abort()
+        return {"ok": 1.0}
 
-    def _end_transaction(self, context: Context, command: Command) -> dict[str, Any]:
-        transaction = self._transaction(context, command)
-        with transaction.mutex:
-            inside, transaction.context = transaction.context, None
-            if inside is not None:                           # otherwise the client repeats the commit
-                if command.name == "commitTransaction":
-                    try:
-                        inside.session.commit()
-                    except BaseException:
-                        context.shared.transactions.pop((context.session.user, command.session or b""), None)
-                        raise
-                    finally:
-                        inside.session.close()
-                else:
-                    inside.session.close()
+    def _end_sessions(self, context: Context, command: Command) -> Document:
+        """Ends the transactions and cursors of the caller's sessions; killAllSessions those of any user."""
+        users, identities = {context.session.user}, {session_of(lsid) for lsid in command.value}
+        if command.name == "killAllSessions":
+            context.session.require(Role.ADMIN, "end the sessions of others")
+            users, identities = {entry["user"] for entry in command.value}, set()
+        elif command.name == "endSessions" and not identities:
+            return {"ok": 1.0}
+
+        def is_meant(user: str, identity: bytes | None) -> bool:
+            return (not users or user in users) and (not identities or identity in identities)
+
+        context.shared.sessions.kill(is_meant)
+        context.shared.cursors.kill(lambda _, cursor: cursor.client_session is not None and is_meant(
+            cursor.user, cursor.client_session))
+        if command.name != "endSessions":                    # a client that closes does not wait for an election
+            self._node.require(reads_anywhere=False)
         return {"ok": 1.0}
 
 
-def _end(transaction: OpenTransaction) -> None:
-    """Rolls the transaction back, unless it is committed."""
-    context, transaction.context = transaction.context, None
-    if context is not None:
-        context.session.close()
-
-
-def _failure(error: BaseException, is_undone: bool) -> dict[str, Any]:
-    """An answer with an error. `is_undone`: whether the whole transaction was rolled back."""
-    reply: dict[str, Any] = {"ok": 0.0, "errmsg": str(error).partition(", full error: ")[0]}
-    if isinstance(error, OperationFailure) and not isinstance(error, BulkWriteError):
-        reply |= {"code": error.code or 8, "codeName": getattr(error, "code_name", "UnknownError")}
-        reply |= {name: value for name, value in (error.details or {}).items()
-                  if name in ("keyPattern", "keyValue", "errInfo")}
-    else:
-        is_refused = getattr(error, "code", None) in ("unauthorized", "forbidden")       # by login()
-        number, name = (13, "Unauthorized") if is_refused else next(
-            ((number, name) for kind, number, name in _NUMBERS if isinstance(error, kind)), (8, "UnknownError"))
-        reply |= {"code": number, "codeName": name}
-    if is_undone and isinstance(error, RetryableConflict | NoSuchTransaction):
-        reply["errorLabels"] = ["TransientTransactionError"]
-    return reply
+def _only_reads(command: Command) -> bool:
+    """Whether a follower can answer the command."""
+    pipeline: Any = command.peek("pipeline")
+    return command.name in _READS or (command.name == "aggregate" and isinstance(pipeline, list) and not (
+        writes(pipeline) or any("$changeStream" in stage for stage in pipeline[:1])))

@@ -9,11 +9,13 @@ from phantomdb.core.catalog.definition import create_database
 from phantomdb.core.roles import Role
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.database import DocumentDatabase
-from phantomdb.frontends.document.wire.shared import FIRST_BATCH, OpenCursor, Shared, batch_answer
+from phantomdb.frontends.document.runner import without_receipt
+from phantomdb.frontends.document.wire.cursors import FIRST_BATCH, OpenCursor, batch_answer
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
     from phantomdb.frontends.document.wire.command import Command
+    from phantomdb.frontends.document.wire.shared import Shared
 
 COLLECTIONS_MAX = 1000                   # that a context caches
 
@@ -38,12 +40,9 @@ class Context:
         """Creates the session's database if it does not exist, as the first write into it does in MongoDB."""
         name = self.session.name
         if self.session.catalog.database(name) is None:
-            commits, self.session.commits = self.session.commits, None   # a receipt is for the change itself
-            try:
+            with without_receipt(self.session):
                 self.session.run(lambda rows: None if rows.catalog.database(name) is not None else self.session.define(
                     rows, lambda catalog: create_database(catalog, name), least=Role.WRITER))
-            finally:
-                self.session.commits = commits
 
     def first_batch(self, command: Command, documents: Iterator[Any], count: int | None, *, is_single: bool = False
                     ) -> dict[str, Any]:
@@ -57,13 +56,14 @@ class Context:
             raise
         if is_single and not cursor.is_done:
             cursor.close()
-        return self.keep(cursor, batch)
+        return self.keep(command, cursor, batch)
 
-    def keep(self, cursor: OpenCursor, batch: tuple[list[bytes], dict[str, Any]]) -> dict[str, Any]:
+    def keep(self, command: Command, cursor: OpenCursor, batch: tuple[list[bytes], dict[str, Any]]) -> dict[str, Any]:
         number = 0
         if not cursor.is_done:
-            number = self.shared.keep(cursor)
+            cursor.session, cursor.client_session = self.session, command.session
+            number = self.shared.cursors.keep(cursor)
             if not self.session.in_transaction:
                 # The cursor keeps this session, because it may read while the connection runs another command.
-                cursor.session, self.session = self.session, self.session.another()
+                self.session = self.session.another()
         return batch_answer(cursor, number, batch, "firstBatch")

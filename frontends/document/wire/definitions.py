@@ -8,7 +8,7 @@ from pymongo.operations import IndexModel
 from phantomdb.core.catalog.definition import drop_database
 from phantomdb.core.catalog.dependencies import drop_relations
 from phantomdb.core.tables.rows import RowTransaction
-from phantomdb.frontends.document.errors import NamespaceNotFound
+from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
 from phantomdb.frontends.document.filters import compile_filter
 from phantomdb.frontends.document.names import schemas
 from phantomdb.frontends.document.wire.command import Command
@@ -69,6 +69,8 @@ def list_collections(context: Context, command: Command) -> dict[str, Any]:
 
 
 def create(context: Context, command: Command) -> dict[str, Any]:
+    if (index := command.take("idIndex")) is not None and (index.get("key") != {"_id": 1} or index.get("collation")):
+        raise BadValue("idIndex: every collection has the index {_id: 1}, without a collation")
     context.make_database()
     context.documents.create_collection(command.collection, **command.all())
     return {"ok": 1.0}
@@ -87,7 +89,6 @@ def rename(context: Context, command: Command) -> dict[str, Any]:
     drops = command.take("dropTarget", False)
     command.done()
     if source[0] != target[0]:
-        from phantomdb.frontends.document.errors import CommandNotSupported
         raise CommandNotSupported("renameCollection cannot move a collection to another database")
     context.session.name = source[0]
     context.documents.collection(source[1]).rename(target[1], dropTarget=drops)
@@ -96,6 +97,7 @@ def rename(context: Context, command: Command) -> dict[str, Any]:
 
 def create_indexes(context: Context, command: Command) -> dict[str, Any]:
     collection, wanted = context.collection(command), command.take("indexes", [])
+    command.take("ignoreUnknownIndexOptions")                # not honoured: an option may change what the index means
     command.done()
     context.make_database()
     before = len(list(collection.list_indexes()))

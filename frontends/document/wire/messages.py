@@ -6,39 +6,25 @@
 """
 from __future__ import annotations
 
-import datetime
 import struct
 from collections.abc import Iterator
-from decimal import Decimal
 from typing import Any, NamedTuple
 
 import bson
-from bson.binary import UuidRepresentation
-from bson.codec_options import CodecOptions, TypeRegistry
 from bson.dbref import DBRef
 from bson.raw_bson import RawBSONDocument
 
 from phantomdb.core.errors import CorruptionError, LimitExceeded
+from phantomdb.frontends.document.errors import DocumentTooLarge
+from phantomdb.frontends.document.sizes import OPTIONS
 
 MESSAGE_BYTES_MAX = 48_000_000           # as MongoDB has it
+_BATCH_BYTES_MAX = MESSAGE_BYTES_MAX - 10_000
+_HEARTBEAT_BYTES_MAX = 200
 REPLY, QUERY, MESSAGE = 1, 2004, 2013
 _HEAD, _INT, _TWO = struct.Struct("<4i"), struct.Struct("<i"), struct.Struct("<iB")
 _REFERENCE = b"$ref\0"
 _HAS_CHECKSUM, _IS_ONE_WAY = 1, 2
-
-
-def _storable(value: Any) -> Any:
-    """Converts a value that only SQL writes into documents to a type of BSON."""
-    if isinstance(value, Decimal):
-        return bson.Decimal128(value)
-    if isinstance(value, datetime.date):
-        return datetime.datetime(value.year, value.month, value.day)
-    return str(value)
-
-
-OPTIONS: CodecOptions[dict[str, Any]] = CodecOptions(
-    document_class=dict, uuid_representation=UuidRepresentation.STANDARD,
-    type_registry=TypeRegistry(fallback_encoder=_storable))
 
 
 class Request(NamedTuple):
@@ -47,6 +33,11 @@ class Request(NamedTuple):
     is_answered: bool
     body: bytes
     sequences: dict[str, bytes]          # concatenated documents
+    data: bytes                          # all that follows the head
+
+    def message(self) -> bytes:
+        """The request as it was received."""
+        return _HEAD.pack(_HEAD.size + len(self.data), self.number, 0, self.kind) + self.data
 
     def document(self) -> dict[str, Any]:
         """The command. InvalidBSON."""
@@ -93,8 +84,20 @@ def requests(received: bytearray) -> Iterator[Request]:
             raise CorruptionError(f"a message is damaged: {error}") from None
 
 
+def heartbeat(data: bytes, names: tuple[str, ...]) -> tuple[Request, str] | None:
+    """The request and the name of its command, if `data` is one short message with one of these commands."""
+    if not _HEAD.size < len(data) <= _HEARTBEAT_BYTES_MAX or _INT.unpack_from(data)[0] != len(data):
+        return None
+    try:
+        request = next(requests(bytearray(data)))
+    except CorruptionError:
+        return None
+    name = request.body[5:].partition(b"\0")[0].decode("ascii", "replace")
+    return (request, name) if name in names and request.is_answered else None
+
+
 def _query(number: int, data: bytes) -> Request:
-    return Request(number, QUERY, True, data[data.index(0, 4) + 9:], {})
+    return Request(number, QUERY, True, data[data.index(0, 4) + 9:], {}, data)
 
 
 def _message(number: int, data: bytes) -> Request:
@@ -112,12 +115,14 @@ def _message(number: int, data: bytes) -> Request:
             name, _, documents = part[4:].partition(b"\0")
             sequences[name.decode()] = documents
         at += 1 + size
-    return Request(number, MESSAGE, not flags & _IS_ONE_WAY, body, sequences)
+    return Request(number, MESSAGE, not flags & _IS_ONE_WAY, body, sequences, data)
 
 
 def answer(request: Request, document: dict[str, Any]) -> bytes:
     """The message with an answer. Raises the errors of values that BSON cannot represent."""
     body = bson.encode(document, codec_options=OPTIONS)
+    if len(body) > MESSAGE_BYTES_MAX - 100:
+        raise DocumentTooLarge(f"the answer has {len(body)} bytes, more than a message holds")
     if request.kind == QUERY:
         body = struct.pack("<iqii", 8, 0, 0, 1) + body
         return _HEAD.pack(_HEAD.size + len(body), 0, request.number, REPLY) + body
@@ -130,8 +135,13 @@ def refused(data: bytes, why: str) -> bytes:
                      for request in requests(bytearray(data))])
 
 
-def encoded(document: Any) -> bytes:
-    return bson.encode(document, codec_options=OPTIONS)
+def sendable(document: dict[str, Any]) -> bytes:
+    """A document for a batch. DocumentTooLarge: the client would refuse the message, and never learn why."""
+    data = bson.encode(document, codec_options=OPTIONS)
+    if len(data) > _BATCH_BYTES_MAX:
+        raise DocumentTooLarge(f"the document with the _id {document.get('_id')!r:.80} has {len(data)} bytes, more "
+                               "than a message holds: leave fields out by a projection, or remove some by an update")
+    return data
 
 
 def with_array(name: str, documents: list[bytes], others: dict[str, Any]) -> RawBSONDocument:

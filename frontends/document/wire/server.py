@@ -4,20 +4,55 @@ from __future__ import annotations
 import datetime
 from typing import Any
 
+from bson import ObjectId
+
 from phantomdb import __version__
+from phantomdb.frontends.document.errors import BadValue
+from phantomdb.frontends.document.sizes import DOCUMENT_BYTES_MAX
+from phantomdb.frontends.document.wire.failures import UnsatisfiableWriteConcern
 from phantomdb.frontends.document.wire.messages import MESSAGE_BYTES_MAX
+from phantomdb.frontends.document.wire.node import Topology
+from phantomdb.frontends.document.wire.sessions import IDLE_MINUTES
 
 WIRE_VERSION = 25                        # documents have the semantics of MongoDB 8.0
-DOCUMENT_BYTES_MAX = 16 << 20
+SET_NAME = "phantomdb"
+HELLOS = ("hello", "isMaster", "ismaster")
 
 
-def hello(name: str) -> dict[str, Any]:
-    """Presents the server as MongoDB's router, because clients then send changes again after a failure."""
-    return {"helloOk": True, "msg": "isdbgrid", "isWritablePrimary" if name == "hello" else "ismaster": True,
+def hello(name: str, topology: Topology | None) -> dict[str, Any]:
+    """Presents a cluster as a replica set, whose primary drivers follow. A server that stands alone is presented as
+    MongoDB's router: drivers send no retryable writes to a standalone, and a replica set has to know its address."""
+    now = datetime.datetime.now(datetime.UTC)
+    return {"helloOk": True, "isWritablePrimary" if name == "hello" else "ismaster": not topology or topology.leads,
+            **({"msg": "isdbgrid"} if topology is None else _replica_set(topology, now)),
             "maxBsonObjectSize": DOCUMENT_BYTES_MAX, "maxMessageSizeBytes": MESSAGE_BYTES_MAX,
-            "maxWriteBatchSize": 100_000, "localTime": datetime.datetime.now(datetime.UTC),
-            "logicalSessionTimeoutMinutes": 30, "minWireVersion": 0, "maxWireVersion": WIRE_VERSION, "readOnly": False,
-            "ok": 1.0}
+            "maxWriteBatchSize": 100_000, "localTime": now, "logicalSessionTimeoutMinutes": IDLE_MINUTES,
+            "minWireVersion": 0, "maxWireVersion": WIRE_VERSION, "readOnly": False, "ok": 1.0}
+
+
+def _replica_set(topology: Topology, now: datetime.datetime) -> dict[str, Any]:
+    """A follower catches up before each read, so it is never stale; without a leader it cannot read."""
+    fields: dict[str, Any] = {"setName": SET_NAME, "setVersion": 1, "hosts": topology.addresses,
+                              "secondary": topology.leader is not None and not topology.leads,
+                              "lastWrite": {"lastWriteDate": now}}
+    if topology.leader is not None:
+        fields["primary"] = topology.leader
+    if topology.leads:                                       # by it, drivers tell a new leader from a deposed one
+        fields["electionId"] = ObjectId(topology.term.to_bytes(12, "big"))
+    return fields
+
+
+def check_write_concern(copies: int | str, topology: Topology | None) -> None:
+    """Refuses a write that asks for more nodes than an acknowledgement stands for."""
+    if copies == "majority" or copies in (0, 1):
+        return
+    if isinstance(copies, str):
+        raise UnsatisfiableWriteConcern(f"there is no write concern {copies!r}: use a number or 'majority'")
+    if topology is None:
+        raise BadValue("cannot use 'w' > 1 when a host is not replicated")
+    if copies > topology.majority:
+        raise UnsatisfiableWriteConcern(f"a write is acknowledged when {topology.majority} nodes have it, so 'w' "
+                                        f"cannot be {copies}: use 'majority'")
 
 
 def build_info() -> dict[str, Any]:

@@ -37,7 +37,6 @@ if TYPE_CHECKING:
     from phantomdb.server.cluster.home import Home
     from phantomdb.server.keys import KeyRing
     from phantomdb.server.node.wire_peer import WirePeer
-    from phantomdb.server.node.wire_relay import WireRelay
 
 STRANGER_BYTES_MAX = 1 << 16             # of a message before hello
 STRANGER_S = 10.0                        # the time to say hello
@@ -63,7 +62,7 @@ class NodeServer(ServerState):
         super().__init__(database, Gate(keys, secret), home)
         self._tls = tls
         self._listeners = {listener.fileno(): listener for listener in listeners}
-        self._peers: dict[int, Peer | WirePeer | WireRelay | _Newcomer] = {}
+        self._peers: dict[int, Peer | WirePeer | _Newcomer] = {}
         self._waker, self._woken = socket.socketpair()
         self._thread: threading.Thread | None = None
         self._is_closing = False
@@ -183,7 +182,7 @@ class NodeServer(ServerState):
         for number in self._listeners:
             self._epoll.modify(number, select.EPOLLIN if wants else 0)
 
-    def _serve(self, peer: Peer | WirePeer | WireRelay | _Newcomer, event: int) -> None:
+    def _serve(self, peer: Peer | WirePeer | _Newcomer, event: int) -> None:
         number = peer.connection.fileno()
         try:
             if event & select.EPOLLOUT and not isinstance(peer, _Newcomer):
@@ -210,7 +209,7 @@ class NodeServer(ServerState):
             peer.receive(data)
         return bool(data)
 
-    def _peer_for(self, newcomer: _Newcomer, data: bytes) -> Peer | WirePeer | WireRelay:
+    def _peer_for(self, newcomer: _Newcomer, data: bytes) -> Peer | WirePeer:
         """The peer for the protocol that these first bytes belong to."""
         connection, is_trusted, is_far, is_encrypted = newcomer
         if is_greeting(data) and not is_encrypted:
@@ -219,13 +218,10 @@ class NodeServer(ServerState):
             from phantomdb.frontends.document.wire.messages import refused
             connection.send(refused(data, _FAR))
             raise PhantomError(_FAR)
-        if not is_encrypted and self.home is not None and (leader := self.home.near_leader()) is not None:
-            from phantomdb.server.node.wire_relay import WireRelay
-            return WireRelay(self, connection, leader)
         from phantomdb.server.node.wire_peer import WirePeer
         return WirePeer(self, connection, is_trusted=is_trusted, is_far=is_far)
 
-    def _drop(self, peer: Peer | WirePeer | WireRelay | _Newcomer) -> None:
+    def _drop(self, peer: Peer | WirePeer | _Newcomer) -> None:
         number = peer.connection.fileno()
         if self._peers.pop(number, None) is None:
             return

@@ -50,10 +50,12 @@ class Receipts:
     """The receipts of one client session, whose calls run one after the other. While a call runs, this object commits
     for the database's session."""
 
-    def __init__(self, database: Database, session: Session, identity: bytes, window: int = 1) -> None:
+    def __init__(self, database: Database, session: Session, identity: bytes, window: int = 1, *,
+                 answer_bytes_max: int = ANSWER_BYTES_MAX) -> None:
         if len(identity) != SESSION_BYTES or not 0 < window <= WINDOW_MAX:
             raise InvalidArgument(f"a session is {SESSION_BYTES} bytes, and has a window of 1 to {WINDOW_MAX} calls")
         self._database, self._session, self._identity, self._window = database, session, identity, window
+        self._answer_bytes_max = answer_bytes_max
         keys = KeySpace(database.store.engine, PREFIX)
         self._answers: dict[int, Wire | None] = {
             number: answer if answer is None else tuple(answer)
@@ -63,6 +65,11 @@ class Receipts:
         self._pending: KeyTransaction | TransactionCore | None = None
         self._is_split = False                               # the call has made several transactions
         self._conflict: RetryableConflict | None = None      # nothing of the call is committed: it may run again
+
+    @property
+    def newest(self) -> int:
+        """The highest number that has a receipt, or -1."""
+        return max(self._answers, default=-1)
 
     def _key(self, number: int) -> bytes:
         return self._identity + bytes((number % self._window,))
@@ -118,7 +125,7 @@ class Receipts:
             raise
 
     def _write(self, transaction: KeyTransaction | TransactionCore, answer: bytes | None) -> None:
-        if answer is None or len(answer) > ANSWER_BYTES_MAX:
+        if answer is None or len(answer) > self._answer_bytes_max:
             answer = b"\xc0"                                 # MessagePack's nil
         head = packed([self._number, int(time.time())])
         TransactionKeySpace(_core(transaction), PREFIX).put(self._key(self._number), b"\x93" + head[1:] + answer)

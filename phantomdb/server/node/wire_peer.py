@@ -2,14 +2,11 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable
-from hashlib import blake2b
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.roles import Role
 from phantomdb.protocol.errors import Unauthorized
-from phantomdb.server.node.receipts import SESSION_BYTES, Receipts
 from phantomdb.server.node.sending import RECEIVED_BYTES, UNREAD_BYTES, Sender
 
 if TYPE_CHECKING:
@@ -19,7 +16,6 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.wire.connection import DocumentConnection
     from phantomdb.server.node.server_state import ServerState
 
-Document = dict[str, Any]
 WAITING_BYTES = 1 << 20                  # buffered from a client while its call runs
 STRANGER_BYTES_MAX = 1 << 16             # of a message before the client has logged in
 
@@ -50,27 +46,11 @@ class WirePeer(Sender):
         self._sessions.append(session)
         return session
 
-    def _once(self, session: Session, name: bytes, number: int, work: Callable[[], Document],
-              failed: Callable[[BaseException], Document]) -> Document:
-        """Run a retryable write, or return its stored answer. `name` identifies the client's session, which numbers its
-        writes."""
-        identity, sessions = blake2b(name, digest_size=SESSION_BYTES).digest(), self._server.sessions
-        sessions.enter(identity, self)                       # an earlier connection may still be running it
-        try:
-            answer: Document = Receipts(self._server.database, session, identity).run(
-                number, lambda: ("done", work()), lambda error: ("done", failed(error)))[1]
-        finally:
-            sessions.leave(identity, self)
-        if sessions.is_sweep_due:
-            self._server.pool.submit(sessions.sweep)
-        return answer
-
     def read(self) -> bool:
-        """Also answers quick commands."""
+        """Also answers heartbeats."""
         data = self.connection.recv(RECEIVED_BYTES)
         with self._mutex:
-            may_answer = (self._sessions and not self._is_busy and not self._unsent and self._is_welcome
-                          and self._server.is_current())
+            may_answer = not self._is_busy and not self._unsent
             answer = self._protocol.answer_at_once(data) if may_answer and self._protocol else None
             if answer is not None:
                 self._put(answer)
@@ -101,15 +81,15 @@ class WirePeer(Sender):
         protocol = self._protocol
         if protocol is None:                                 # here, as PyMongo takes long to load the first time
             from phantomdb.frontends.document.wire.connection import DocumentConnection
-            protocol = self._protocol = DocumentConnection(self._login, self._once)
+            from phantomdb.server.node.wire_node import WireNode
+            protocol = self._protocol = DocumentConnection(
+                self._login, WireNode(self._server, is_encrypted=hasattr(self.connection, "cipher")))
         answer = b""
         while (data := self._next(protocol, answer)) is not None:
             answer = b""
             try:
                 if self._sessions and not self._is_welcome:
                     raise Unauthorized
-                if self._server.home is not None:
-                    self._server.home.require()
                 if answer := protocol.receive(data):
                     self._unanswered = 0
                     self._server.admit(self.connection)

@@ -1,0 +1,140 @@
+"""Open cursors, which any connection of their user may continue. One that is idle for ten minutes is closed."""
+from __future__ import annotations
+
+import secrets
+import threading
+import time
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Any
+
+from bson import Int64
+
+from phantomdb.frontends.document.wire.failures import CursorNotFound
+from phantomdb.frontends.document.wire.messages import sendable, with_array
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.session import Session
+    from phantomdb.frontends.document.watching import ChangeStream
+
+IDLE_S = 600.0                           # after which an idle cursor is closed, as in MongoDB
+BATCH_BYTES = 16 << 20
+FIRST_BATCH = 101                        # documents
+
+
+class OpenCursor:
+    """Documents that a client fetches in batches. `close`: releases the snapshot."""
+
+    def __init__(self, documents: Iterator[Any], namespace: str, user: str, close: Callable[[], object]) -> None:
+        self._documents, self.namespace, self.user, self._close = documents, namespace, user, close
+        self.mutex = threading.Lock()                        # held while a batch is fetched
+        self.used_s = time.monotonic()
+        self.is_done = False
+        self._waiting: bytes | None = None                   # did not fit into the previous batch
+        self.session: Session | None = None                  # its own, or that of its transaction
+        self.client_session: bytes | None = None
+
+    def batch(self, count: int | None, max_time_ms: int | None = None) -> tuple[list[bytes], dict[str, Any]]:
+        """(next documents, other fields of the answer)"""
+        encoded_documents: list[bytes] = []
+        size = 0
+        while not self.is_done:
+            if self._waiting is None:
+                document = next(self._documents, None)
+                if document is None:
+                    self.close()
+                    break
+                self._waiting = sendable(document)
+            # Reads one document more than the batch has, to know whether it is the last batch.
+            if len(encoded_documents) == count or (encoded_documents and size + len(self._waiting) > BATCH_BYTES):
+                break
+            encoded_documents.append(self._waiting)
+            size += len(self._waiting)
+            self._waiting = None
+        return encoded_documents, {}
+
+    def close(self) -> None:
+        self.is_done = True
+        self._close()
+
+
+class ChangeCursor(OpenCursor):
+    """The cursor of a change stream, which waits for events and ends when its collection is dropped."""
+
+    def __init__(self, events: ChangeStream, namespace: str, user: str) -> None:
+        super().__init__(events, namespace, user, events.close)
+        self._events = events
+
+    def batch(self, count: int | None, max_time_ms: int | None = None) -> tuple[list[bytes], dict[str, Any]]:
+        events: list[bytes] = []
+        wait_s = 0.0 if count == 0 else 1.0 if max_time_ms is None else max_time_ms / 1000
+        size = 0
+        while len(events) < (FIRST_BATCH if count is None else count) and size < BATCH_BYTES // 2 and (
+                event := self._events._poll(0.0 if events else wait_s)) is not None:
+            events.append(sendable(event))
+            size += len(events[-1])
+        self.is_done = not self._events.alive
+        return events, {"postBatchResumeToken": self._events.resume_token}
+
+
+def batch_answer(cursor: OpenCursor, number: int, batch: tuple[list[bytes], dict[str, Any]], name: str
+                 ) -> dict[str, Any]:
+    documents, more = batch
+    return {"cursor": with_array(name, documents, {
+        "id": Int64(0 if cursor.is_done else number), "ns": cursor.namespace, **more}), "ok": 1.0}
+
+
+class Cursors:
+    """The cursors by their numbers. All threads may use it."""
+
+    def __init__(self) -> None:
+        self._cursors: dict[int, OpenCursor] = {}
+
+    def __len__(self) -> int:
+        return len(self._cursors)
+
+    def keep(self, cursor: OpenCursor) -> int:
+        """Stores a cursor and returns the number by which the client fetches more."""
+        number = secrets.randbits(62) + 1
+        self._cursors[number] = cursor
+        return number
+
+    def get(self, number: int) -> OpenCursor | None:
+        return self._cursors.get(number)
+
+    def more(self, number: int, user: str, count: int | None, max_time_ms: int | None) -> dict[str, Any]:
+        """The next batch of a cursor. CursorNotFound."""
+        cursor = self._cursors.get(number)
+        if cursor is None or cursor.user != user:
+            raise CursorNotFound(f"cursor id {number} not found")
+        with cursor.mutex:
+            if number not in self._cursors:                  # else a cursor that was killed would seem to be complete
+                raise CursorNotFound(f"cursor id {number} not found")
+            try:
+                batch = cursor.batch(count, max_time_ms)
+                return batch_answer(cursor, number, batch, "nextBatch")
+            except BaseException:
+                cursor.close()
+                raise
+            finally:
+                cursor.used_s = time.monotonic()
+                if cursor.is_done or number not in self._cursors:
+                    cursor.close()                           # done, or killed meanwhile
+                    self._cursors.pop(number, None)
+
+    def kill(self, is_meant: Callable[[int, OpenCursor], bool]) -> list[int]:
+        """Closes cursors and returns their numbers."""
+        meant = {number: cursor for number, cursor in list(self._cursors.items()) if is_meant(number, cursor)}
+        for number, cursor in meant.items():
+            self._cursors.pop(number, None)
+            if cursor.mutex.acquire(blocking=False):         # otherwise the fetching thread closes it
+                try:
+                    cursor.close()
+                finally:
+                    cursor.mutex.release()
+        return list(meant)
+
+    def kill_of_transaction(self, session: Session) -> None:
+        self.kill(lambda _, cursor: cursor.session is session)
+
+    def expire(self, now_s: float) -> None:
+        self.kill(lambda _, cursor: now_s - cursor.used_s > IDLE_S and not cursor.mutex.locked())

@@ -1,0 +1,48 @@
+"""What a connection asks of the server that it belongs to."""
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, NamedTuple, Protocol
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.cancellation import Cancellation
+    from phantomdb.core.query.session import Session
+    from phantomdb.frontends.document.values import Document
+    from phantomdb.frontends.document.wire.messages import Request
+
+
+class Topology(NamedTuple):
+    """A cluster as one of its nodes sees it. Addresses are host:port for clients."""
+
+    addresses: list[str]
+    leader: str | None
+    leads: bool
+    term: int
+    majority: int                        # nodes that have a commit when it is acknowledged
+
+
+class Node(Protocol):
+    """A server, alone or in a cluster. `name` identifies a client's session, which numbers its writes and transactions.
+    A receipt is committed with each of them, so it outlives the server and its leadership."""
+
+    @property
+    def has_keys(self) -> bool:
+        """Whether callers log in, and so may have different roles."""
+
+    def topology(self) -> Topology | None:
+        """None: the server stands alone. It never waits."""
+
+    def require(self, *, reads_anywhere: bool) -> None:
+        """Returns once this node has all acknowledged commits. NotLeader: another node must answer."""
+
+    def forward(self, request: Request, login: Request | None, running: Cancellation) -> bytes | None:
+        """The leader's answer to a request; None: it cannot be asked from here. CommitUnknown: it did not answer."""
+
+    def newest_receipt(self, session: Session, name: bytes) -> int:
+        """The number of the session's last committed write or transaction; -1: there is none."""
+
+    def run_once(self, session: Session, name: bytes, number: int, work: Callable[[], Document],
+                 failed: Callable[[BaseException], Document]) -> Document | None:
+        """Runs `work`, or gives the answer that its receipt has. None: it has run, and its answer is not kept."""
+
+    def close(self) -> None: ...

@@ -1,0 +1,94 @@
+"""The server as a connection of MongoDB's protocol needs it (frontends/document/wire/node.py): leader and receipts."""
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from hashlib import blake2b
+from typing import TYPE_CHECKING
+
+import bson
+
+from phantomdb.frontends.document.sizes import OPTIONS
+from phantomdb.frontends.document.wire.messages import MESSAGE_BYTES_MAX
+from phantomdb.frontends.document.wire.node import Topology
+from phantomdb.protocol.errors import AnswerLost
+from phantomdb.server.node.receipts import SESSION_BYTES, Receipts
+from phantomdb.server.node.wire_relay import WireRelay
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.cancellation import Cancellation
+    from phantomdb.core.query.session import Session
+    from phantomdb.frontends.document.values import Document
+    from phantomdb.frontends.document.wire.messages import Request
+    from phantomdb.server.cluster.member import Member
+    from phantomdb.server.node.server_state import ServerState
+
+ELECTION_S = 1.5                         # a command waits so long for a leader; then its driver looks for one
+PAUSE_S = 0.02
+
+
+class WireNode:
+    """Belongs to one connection. What a client has sent encrypted is not forwarded, since it would travel in clear."""
+
+    def __init__(self, server: ServerState, *, is_encrypted: bool) -> None:
+        self._server, self._is_encrypted = server, is_encrypted
+        self._relay = WireRelay()
+
+    @property
+    def _member(self) -> Member | None:
+        return None if self._server.home is None else self._server.home.member
+
+    @property
+    def has_keys(self) -> bool:
+        return not self._server.gate.knows(None)
+
+    def topology(self) -> Topology | None:
+        if (member := self._member) is None:
+            return None
+        raft = member.node.raft
+        term, replica = raft.term, raft.leader               # in this order, a deposed leader cannot claim a new term
+        leader = member.identity.locations.get(replica)
+        return Topology([address for address, _ in member.clients()], None if leader is None else leader.client,
+                        replica == member.replica, term, len(raft.members.voters) // 2 + 1)
+
+    def require(self, *, reads_anywhere: bool) -> None:
+        if (member := self._member) is None:
+            return
+        deadline = time.monotonic() + ELECTION_S
+        while not member.node.raft.leader:
+            if time.monotonic() > deadline:
+                raise member.elsewhere()
+            time.sleep(PAUSE_S)
+        member.require(reads_anywhere=reads_anywhere)
+
+    def forward(self, request: Request, login: Request | None, running: Cancellation) -> bytes | None:
+        member = self._member
+        if member is None or self._is_encrypted or (leader := member.near_leader()) is None:
+            return None
+        return self._relay.ask(leader, request, login, lambda: member.near_leader() == leader, running)
+
+    def close(self) -> None:
+        self._relay.close()
+
+    # ---------------------------------------------------------------- receipts
+
+    def _receipts(self, session: Session, name: bytes) -> Receipts:
+        return Receipts(self._server.database, session, blake2b(name, digest_size=SESSION_BYTES).digest(),
+                        answer_bytes_max=MESSAGE_BYTES_MAX)
+
+    def newest_receipt(self, session: Session, name: bytes) -> int:
+        return self._receipts(session, name).newest
+
+    def run_once(self, session: Session, name: bytes, number: int, work: Callable[[], Document],
+                 failed: Callable[[BaseException], Document]) -> Document | None:
+        def kept(answer: Document) -> tuple[str, bytes]:
+            return "done", bson.encode(answer, codec_options=OPTIONS)
+
+        if self._server.sessions.is_sweep_due:
+            self._server.pool.submit(self._server.sessions.sweep)
+        try:
+            _, answer = self._receipts(session, name).run(
+                number, lambda: kept(work()), lambda error: kept(failed(error)))
+        except AnswerLost:
+            return None
+        return bson.decode(answer, OPTIONS) if isinstance(answer, bytes) else dict(answer)   # format 2 kept a map
