@@ -1,17 +1,22 @@
 """Cancellation of a thread's work. Code that works or waits for a long time calls check() regularly.
 
     a statement, a call of a client --sets--> thread.check <--asks-- locks, loads
+
+Code that waits for another client does so in `with waiting():`, so that a server can run other statements meanwhile.
 """
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 
 class _Thread(threading.local):
-    """`check` raises if the work of this thread must stop."""
+    """`check` raises if the work of this thread must stop. `on_wait` gets True when a wait begins, and False when it
+    ends; it must not block."""
 
     check: Callable[[], None] | None = None
+    on_wait: Callable[[bool], None] | None = None
 
 
 thread = _Thread()
@@ -21,3 +26,16 @@ def check() -> None:
     """Raises if the work of the calling thread must stop."""
     if thread.check is not None:
         thread.check()
+
+
+@contextmanager
+def waiting() -> Iterator[None]:
+    """Marks a wait for a lock, or for changes that others make."""
+    on_wait = thread.on_wait
+    if on_wait is not None:
+        on_wait(True)
+    try:
+        yield
+    finally:
+        if on_wait is not None:
+            on_wait(False)

@@ -9,6 +9,7 @@ from typing import Generic, Self, TypeVar
 
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.resource import Resource
+from phantomdb.core.stopping import waiting
 
 T = TypeVar("T")
 
@@ -65,7 +66,8 @@ class Subscription(Resource, Generic[T]):
             left_s = None if deadline is None else deadline - time.monotonic()
             if left_s is not None and left_s <= 0:
                 return None
-            woken.wait(left_s)
+            with waiting():
+                woken.wait(left_s)
         return None
 
     def __iter__(self) -> Iterator[T]:

@@ -1,8 +1,8 @@
 """The errors that only a client meets."""
 from phantomdb.protocol.errors import (
     AnswerLost, CommitUnknown, ConnectionLost, FileLost, NodeRemoved, NotLeader, NotSendable, NumberTaken,
-    TransactionLost, Unauthorized, described, error_of,
+    Overloaded, TransactionLost, Unauthorized, described, error_of,
 )
 
 __all__ = ["AnswerLost", "CommitUnknown", "ConnectionLost", "FileLost", "NodeRemoved", "NotLeader", "NotSendable",
-           "NumberTaken", "TransactionLost", "Unauthorized", "described", "error_of"]
+           "NumberTaken", "Overloaded", "TransactionLost", "Unauthorized", "described", "error_of"]

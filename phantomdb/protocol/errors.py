@@ -11,7 +11,7 @@ from phantomdb.core import errors
 from phantomdb.core.errors import NotLeader, PhantomError, RetryableConflict
 
 __all__ = ["AnswerLost", "CommitUnknown", "ConnectionLost", "FileLost", "NodeRemoved", "NotLeader", "NotSendable",
-           "NumberTaken", "TransactionLost", "Unauthorized", "described", "error_of"]
+           "NumberTaken", "Overloaded", "TransactionLost", "Unauthorized", "described", "error_of"]
 
 # The fields of SQL errors. Document errors have `details` instead: what a MongoDB server would have answered.
 _DETAILS = ("position", "table", "column", "constraint", "detail", "errno", "leader")
@@ -27,6 +27,13 @@ class NotSendable(TypeError):
 
 class Unauthorized(PhantomError):
     code, advice = "unauthorized", "a key is needed: phantomdb://KEY@host:port; phantomdb keys add makes one"
+
+
+class Overloaded(PhantomError):
+    """A limit of the server is reached. The call changed nothing."""
+
+    code, retry, sqlstate = "overloaded", True, "53000"
+    advice = "too many requests are waiting; try again in a moment"
 
 
 class ConnectionLost(PhantomError):
