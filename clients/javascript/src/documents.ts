@@ -60,7 +60,8 @@ export type Operation<D> =
 
 /** Names as the protocol has them: arrayFilters -> array_filters. */
 function named(options: object): Record<string, unknown> {
-  return Object.fromEntries(Object.entries(options).map(([name, value]) => [
+  const given = Object.entries(options).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(given.map(([name, value]) => [
     name === "maxTimeMS" ? "max_time_ms"
       : name === "partialFilterExpression" || name === "expireAfterSeconds" ? name
       : name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`), value]));

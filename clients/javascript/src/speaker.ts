@@ -1,5 +1,6 @@
 import type { CallOptions, Connection } from "./connection.js";
 import { Collection } from "./documents.js";
+import { defined } from "./values.js";
 
 export type Parameters = readonly unknown[] | Record<string, unknown>;
 export type Row = Record<string, unknown>;
@@ -42,14 +43,15 @@ export abstract class Speaker {
 
   /** Runs SQL; parameters for each `?` (or `$1`), or by name for `:name`. */
   sql<R = Row>(text: string, parameters: Parameters = [], options?: CallOptions): Promise<Result<R>> {
-    return this.use((connection) => sql<R>(connection, text, parameters, options));
+    return this.use((connection) => sql<R>(connection, text, defined(parameters) as Parameters, options));
   }
 
   /** Runs a GraphQL operation. */
   async graphql<D = Record<string, unknown>>(
     text: string, variables?: Record<string, unknown>, operationName?: string,
   ): Promise<GraphqlResult<D>> {
-    const [, json] = await this.use((connection) => connection.call("graphql", [text, variables, operationName]));
+    const parts = [text, defined(variables), operationName];
+    const [, json] = await this.use((connection) => connection.call("graphql", parts));
     return JSON.parse(Buffer.from(json as Uint8Array).toString()) as GraphqlResult<D>;
   }
 

@@ -135,11 +135,19 @@ const extensions = {
   },
 };
 
-const encoder = new Encoder({ extensionCodec: extensions, ignoreUndefined: true });
+const encoder = new Encoder({ extensionCodec: extensions });
 const decoder = new Decoder({ extensionCodec: extensions, useBigInt64: true });
 
 export function encode(value: unknown): Uint8Array {
   return encoder.encode(value);
+}
+
+/** Without the fields that are undefined, at any depth, as JSON.stringify() has it. Elsewhere undefined is null. */
+export function defined(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(defined);
+  if (value === null || typeof value !== "object" || Object.getPrototypeOf(value) !== Object.prototype) return value;
+  return Object.fromEntries(
+    Object.entries(value).filter(([, item]) => item !== undefined).map(([name, item]) => [name, defined(item)]));
 }
 
 export function decode(data: Uint8Array): unknown {

@@ -94,6 +94,19 @@ test("documents", async () => {
   await assert.rejects(people.insertOne({ _id: "b" }), { code: "document_duplicate_key", number: 11000 });
 });
 
+test("undefined in a document is null, so a filter keeps its condition", async () => {
+  const users = db.collection("user");
+  await users.insertMany([{ _id: 1, token: "a", address: { city: "b" } }]);
+  for (const filter of [{ token: undefined }, { $and: [{ token: undefined }] }, { token: { $eq: undefined } }]) {
+    assert.equal(await users.findOne(filter, { limit: undefined }), null);
+    assert.deepEqual(await users.find(filter).toArray(), []);
+    assert.deepEqual(await users.aggregate([{ $match: filter }]).toArray(), []);
+    assert.equal((await users.bulkWrite([{ deleteMany: { filter } }])).deletedCount, 0);
+    assert.equal((await users.deleteMany(filter)).deletedCount, 0);
+  }
+  assert.deepEqual((await db.sql("SELECT ?::jsonb", [{ a: undefined, b: 1 }])).values, [[{ b: 1 }]]);
+});
+
 test("GraphQL", async () => {
   await db.sql("CREATE TABLE pot (id integer PRIMARY KEY, name text)");
   await db.sql("INSERT INTO pot VALUES (1, 'blue')");
