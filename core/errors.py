@@ -86,7 +86,8 @@ class WritesStopped(PhantomError):
 
 
 class ReadOnlyDatabase(PhantomError):
-    code, advice = "read_only_database", "the database was opened read-only, or its folder is not writable"
+    code = "read_only_database"
+    advice = "the database was opened read-only, or its folder is not writable, or was removed or replaced"
 
 
 class InvalidArgument(PhantomError, ValueError):

@@ -61,7 +61,7 @@ class Instance:
 
     def is_at(self, path: str | os.PathLike[str]) -> bool:
         """Whether `path` is still the folder that was opened: users delete a folder, or replace it with a copy."""
-        return self._folder is None or self._folder == _folder(path)
+        return self._folder is None or (self._folder == _folder(path) and not self.store.is_lost)
 
     @property
     def queries(self) -> QueryEngine:

@@ -49,7 +49,7 @@ def open(path: str | os.PathLike[str], **options: Any) -> Database:
 def connect(target: str | os.PathLike[str], *, key: str = "") -> RemoteDatabase:
     """A database that any number of programs use at a time, with the API of open().
 
-    `target` is a folder (the first program starts a small server for it, which ends a minute after the last has left)
+    `target` is a folder (the first program starts a small server for it, which lets go of it when the last has left)
     or the address of a server: phantomdb://[KEY@]host[:port][/name]. Raises DatabaseLocked when a program has opened
     the folder exclusively, ConnectionLost when no server answers.
     """

@@ -35,6 +35,7 @@ if TYPE_CHECKING:
 RETRY_S = 0.25                       # between attempts of failed work
 SEEN_PARTS = 16                      # parts of the retention window: how precisely the age of old versions is known
 IDLE_CHECK_S = 5.0                   # interval for compactions that only time makes useful (expired versions)
+FOLDER_CHECK_MS = 1000               # between checks that the folder is still there
 LOG_SEGMENTS_KEPT_FACTOR = 4         # the log may grow to this many write buffers before old memtables are flushed
 WHOLE_TABLE_BYTES = 1 << 40          # a flush makes one table
 MAJORITY_WAIT_MS = 30_000            # how long a replicated copy waits for the commits before it
@@ -342,13 +343,16 @@ class Background:
 
     def _log_loop(self) -> None:
         interval = self.options.durability == "interval"
-        timeout_ms = self.options.sync_interval_ms if interval else 60_000
+        timeout_ms = self.options.sync_interval_ms if interval else FOLDER_CHECK_MS
         while not self.control.wait_for_work(LOG, timeout_ms) & STOP:
             while self._attempt("log", self._keep_log):
                 if self._cancel.is_set():
                     return
 
     def _keep_log(self) -> bool:
+        if self.store.is_lost:                                   # nobody would ever find further commits
+            self.control.refuse_writes()
+            return False
         if self.options.durability == "interval":
             self.control.sync_commits()
         self.control.prepare_log()

@@ -46,7 +46,7 @@ def checkpoint(store: LocalStore, path: str | os.PathLike[str], since: str | os.
                     store.check_usable()
                     earlier = None if since is None else os.path.join(os.path.abspath(os.fspath(since)), name)
                     source = store.path(name)
-                    if isinstance(files, PosixFileSystem):       # a read-only store has symbolic links to its files
+                    if _is_real(files) and os.path.islink(source):   # as the files of a read-only store are
                         source = os.path.realpath(source)
                     link_or_copy(files, source, os.path.join(target, name), earlier)
                 if store.replica is not None:

@@ -14,6 +14,7 @@ import shutil
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import replace
+from phantomdb.core._ext.storage.folders import take
 from phantomdb.core.errors import DatabaseLocked, FileMissing
 from phantomdb.core.storage.file_names import CURRENT, LOCK, is_ours, numbered
 from phantomdb.core.storage.store import LocalStore
@@ -35,7 +36,7 @@ class ReadOnlyStore(LocalStore):
         try:
             try:
                 if self._reading >= 0:
-                    fcntl.flock(self._reading, fcntl.LOCK_SH | fcntl.LOCK_NB)
+                    take(self._reading, fcntl.LOCK_SH, home)
             except BlockingIOError:
                 raise DatabaseLocked("a program has the database open for writing", path=home) from None
             data = os.path.join(self._folder.name, "data")

@@ -16,6 +16,7 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.storage.control import EngineControl
 from phantomdb.core._ext.storage.engine import DURABILITIES, Engine
 from phantomdb.core._ext.storage.files import BridgedFileSystem, PosixFileSystem
+from phantomdb.core._ext.storage.folders import FolderLock
 from phantomdb.core._ext.storage.replay import recover
 from phantomdb.core._ext.storage.table import TableHandle
 from phantomdb.core.errors import (CorruptionError, FileAlreadyExists, FileMissing, NodeFolder,
@@ -33,9 +34,9 @@ if TYPE_CHECKING:
 
 def as_file_system(value: Any) -> Any:
     """None stands for the disk; a Python object with the methods of core/filesystems.py is bridged."""
-    if value is None:
+    if value is None or isinstance(value, PosixFileSystem):      # a new one, since it is tied to the folder it locks
         return PosixFileSystem()
-    if isinstance(value, (PosixFileSystem, BridgedFileSystem)):
+    if isinstance(value, BridgedFileSystem):
         return value
     return BridgedFileSystem(value)
 
@@ -292,7 +293,18 @@ class StoreFiles:
         """Raises DatabaseClosed or ForkedProcess."""
         self.engine.check()
 
+    @property
+    def is_lost(self) -> bool:
+        """Whether the folder, or what was in it, has been removed."""
+        return isinstance(self._lock_file, FolderLock) and self._lock_file.is_lost
+
+    def announce_close(self) -> None:
+        """From now on, programs that open the folder wait for it instead of failing."""
+        if isinstance(self._lock_file, FolderLock):
+            self._lock_file.announce_release()
+
     def _refuse(self) -> None:
+        self.announce_close()
         self.engine.refuse()
         if self.replica is not None:
             self.replica.end()
@@ -310,5 +322,8 @@ class StoreFiles:
                 self.handles.clear()
                 self._retired.clear()
                 self._flushed.clear()
-            self._lock_file.release()
+            if isinstance(self._lock_file, FolderLock):
+                self._lock_file.release(for_good=True)
+            else:
+                self._lock_file.release()
             self._is_released = True

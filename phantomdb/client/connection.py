@@ -7,6 +7,7 @@
 """
 from __future__ import annotations
 
+import atexit
 import contextlib
 import itertools
 import os
@@ -18,6 +19,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.client.texts import Effect, effects_of
+from phantomdb.client.servers import FolderServer
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, InvalidArgument, PhantomError
 from phantomdb.protocol.errors import AnswerLost, CommitUnknown, ConnectionLost, NotLeader, TransactionLost, error_of
 
@@ -413,10 +415,20 @@ class Connections:
             self._idle.append(connection)
 
     def close(self) -> None:
-        self.is_closed = True
+        was_closed, self.is_closed = self.is_closed, True
         with self._mutex:
             for connection in list(self._all):
                 connection.close()
+        if isinstance(self.target.servers, FolderServer) and not was_closed:
+            self.target.servers.folder.leave()
+
+    def _let_folder_go(self) -> None:
+        """Ends the connections that hold nothing. The client stays usable, for other functions that run at exit."""
+        if isinstance(self.target.servers, FolderServer) and not self.is_closed:
+            for connection in [*self._idle, getattr(self._threads, "connection", None)]:
+                if connection is not None and not connection.state and not connection.settings:
+                    connection.close()
+            self.target.servers.folder.leave()
 
     def _leave_to_parent(self) -> None:
         """In a child made by fork: all connections belong to the parent. Closing them here does not affect the
@@ -429,6 +441,13 @@ class Connections:
 
 
 _clients: weakref.WeakSet[Connections] = weakref.WeakSet()
+
+
+@atexit.register
+def _leave_folders() -> None:
+    """The next command of a script may copy or remove the folder, so its server must be done by then."""
+    for client in list(_clients):
+        client._let_folder_go()
 
 
 def _forked() -> None:

@@ -8,6 +8,7 @@ module works out the address, and starts a new server if the old one was killed.
 """
 from __future__ import annotations
 
+import asyncio
 import os
 import re
 import threading
@@ -25,7 +26,7 @@ from pymongo.monitoring import (
     ServerHeartbeatSucceededEvent,
 )
 
-from phantomdb.client.folder import server_of
+from phantomdb.client.folder import SharedFolder
 from phantomdb.client.servers import mistaken
 from phantomdb.core.errors import PhantomError
 from phantomdb.protocol.servers import PORT, split_url
@@ -43,10 +44,11 @@ class _FolderServer(ServerHeartbeatListener):
     """Starts a new server for a folder when PyMongo's heartbeat fails."""
 
     def __init__(self, folder: str) -> None:
-        self._folder = folder
+        self._folder = SharedFolder(folder)
+        self._has_left = False
         self._mutex = threading.Lock()                       # held while a server starts
         self._handle: int | None = None
-        self.address = server_of(folder)                     # of its socket
+        self.address = self._folder.server()                 # of its socket
         if len(os.fsencode(self.address)) > PATH_BYTES_MAX:  # longer than the name of a socket may be
             self._handle = os.open(folder, os.O_PATH | os.O_DIRECTORY)
             self.address = f"/proc/self/fd/{self._handle}/{SOCKET_NAME}"
@@ -54,6 +56,11 @@ class _FolderServer(ServerHeartbeatListener):
     def __del__(self) -> None:
         if getattr(self, "_handle", None) is not None:
             os.close(self._handle)                           # type: ignore[arg-type]
+
+    def leave(self) -> None:
+        with self._mutex:
+            self._has_left = True
+        self._folder.leave()
 
     def started(self, event: ServerHeartbeatStartedEvent) -> None:
         pass
@@ -67,7 +74,8 @@ class _FolderServer(ServerHeartbeatListener):
     def _revive(self) -> None:
         if self._mutex.acquire(blocking=False):
             try:
-                server_of(self._folder)
+                if not self._has_left:
+                    self._folder.server()
             except PhantomError:                             # it is tried again with the next heartbeat
                 pass
             finally:
@@ -120,6 +128,12 @@ def _stands_alone(options: dict[str, Any]) -> bool:
     return False
 
 
+def _leave(listeners: Sequence[object]) -> None:
+    for listener in listeners:
+        if isinstance(listener, _FolderServer):
+            listener.leave()
+
+
 class MongoClient(pymongo.MongoClient[dict[str, Any]]):
     """PyMongo's client of the database in a folder, which any number of programs share, or of a server. Other arguments
     are PyMongo's."""
@@ -127,9 +141,17 @@ class MongoClient(pymongo.MongoClient[dict[str, Any]]):
     def __init__(self, host: Target | Sequence[Target] | None = None, port: int | None = None, **options: Any) -> None:
         super().__init__(**_arguments(host, port, options))
 
+    def close(self) -> None:
+        super().close()
+        _leave(self.options.event_listeners)
+
 
 class AsyncMongoClient(pymongo.AsyncMongoClient[dict[str, Any]]):
     """MongoClient, for asyncio."""
 
     def __init__(self, host: Target | Sequence[Target] | None = None, port: int | None = None, **options: Any) -> None:
         super().__init__(**_arguments(host, port, options))
+
+    async def close(self) -> None:
+        await super().close()
+        await asyncio.to_thread(_leave, self.options.event_listeners)

@@ -3,7 +3,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.link import Link, link_to
@@ -17,12 +17,13 @@ HOST = re.compile(r"localhost|[\w.-]+:\d+|\d+\.\d+\.\d+\.\d+|\[?[\da-f]*::[\da-f
 class FolderServer(Servers):
     """A folder's server, which is looked up for each link and started if there is none."""
 
-    def __init__(self, find: Callable[[], str]) -> None:
+    def __init__(self, folder: str) -> None:
+        from phantomdb.client.folder import SharedFolder
         super().__init__([])
-        self._find = find
+        self.folder = SharedFolder(folder)
 
     def link(self) -> Link:
-        return link_to(self._find())
+        return link_to(self.folder.server())
 
     def avoid(self, link: Link) -> None:
         pass
@@ -47,7 +48,6 @@ def target_of(target: str | os.PathLike[str], *, key: str = "", database: str | 
     if mistake := mistaken(text):
         raise InvalidArgument(mistake)
     if "://" not in text:
-        from phantomdb.client.folder import server_of
         folder = os.path.abspath(text)
-        return Target(FolderServer(lambda: server_of(folder)), folder, key, database or "main", True)
+        return Target(FolderServer(folder), folder, key, database or "main", True)
     return target_of_url(text, key=key, database=database)

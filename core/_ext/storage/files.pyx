@@ -4,10 +4,8 @@ A durable change needs two steps, here and in every caller: file_sync for the da
 the name. A failed sync is never retried: the kernel may have dropped the pages and would report success the second time
 (Rebello et al., "Can Applications Recover from fsync Failures?", 2020).
 """
-import fcntl
 import os
-import weakref
-from errno import EEXIST as _EEXIST
+import stat
 
 cimport cython
 from cpython.buffer cimport PyBUF_SIMPLE, PyBuffer_Release, PyObject_GetBuffer
@@ -21,6 +19,8 @@ from libc.string cimport memcpy
 from .bridge cimport (bridged_allocate, bridged_close, bridged_names, bridged_open, bridged_pread, bridged_pwrite,
                        bridged_size, bridged_sync, bridged_truncate, fail_exception)
 from .census cimport OPEN_FILE, count_birth, count_death
+from .folders cimport (HeldFolder, Member, Place, folder_enter, folder_leave, folder_lock, folders_forget, member_close,
+                       member_join, place_find)
 from .status cimport (BUSY, CLOSED, CORRUPTION, INVALID, LOCKED, NO_MEMORY, NO_OFFSET, fail, fail_errno,
                       raise_status)
 
@@ -31,22 +31,23 @@ cdef extern from *:
 cdef extern from "string.h" nogil:
     char *strdup(const char *text) noexcept
 cdef extern from "stdio.h" nogil:
-    int c_rename "rename"(const char *source, const char *target) noexcept
+    int renameat(int source_folder, const char *source, int target_folder, const char *target) noexcept
 cdef extern from "unistd.h" nogil:
     ctypedef long ssize_t
     ctypedef long off_t
     ssize_t c_pread "pread"(int descriptor, void *buffer, size_t size, off_t offset) noexcept
     ssize_t c_pwrite "pwrite"(int descriptor, const void *data, size_t size, off_t offset) noexcept
     int c_close "close"(int descriptor) noexcept
-    int c_link "link"(const char *source, const char *target) noexcept
-    int c_unlink "unlink"(const char *path) noexcept
+    int linkat(int source_folder, const char *source, int target_folder, const char *target, int flags) noexcept
+    int unlinkat(int folder, const char *path, int flags) noexcept
     int c_ftruncate "ftruncate"(int descriptor, off_t size) noexcept
     int c_fsync "fsync"(int descriptor) noexcept
     int c_fdatasync "fdatasync"(int descriptor) noexcept
 cdef extern from "fcntl.h" nogil:
-    int c_open "open"(const char *path, int flags, ...) noexcept
+    int openat(int folder, const char *path, int flags, ...) noexcept
     int posix_fallocate(int descriptor, off_t offset, off_t size) noexcept
-    int O_RDONLY, O_RDWR, O_CREAT, O_TRUNC, O_CLOEXEC, O_DIRECTORY
+    int c_fcntl "fcntl"(int descriptor, int command, ...) noexcept
+    int F_DUPFD_CLOEXEC, O_RDONLY, O_RDWR, O_CREAT, O_TRUNC, O_CLOEXEC, O_DIRECTORY
 cdef extern from "sys/stat.h" nogil:
     cdef struct stat_result "stat":
         off_t st_size
@@ -60,8 +61,37 @@ cdef extern from "sys/mman.h" nogil:
 cdef enum:
     FILE_PERMISSIONS = 0o644         # before the umask
 
+cdef struct PosixFile:               # what a FileHandle points to
+    FileHandle handle
+    Member member
+
+
+cdef inline HeldFolder *_folder_of(FileHandle *file) noexcept nogil:
+    return (<PosixFile *> file).member.folder
+
 
 # ---- names ---------------------------------------------------------------------------------------
+
+cdef int _open_at(const Place *place, int flags) noexcept nogil:
+    cdef int descriptor = openat(place.descriptor, place.name, flags | O_CLOEXEC, FILE_PERMISSIONS)
+    while descriptor < 0 and errno == EINTR:
+        descriptor = openat(place.descriptor, place.name, flags | O_CLOEXEC, FILE_PERMISSIONS)
+    return descriptor
+
+
+cdef int _open_posix(FileSystemHandle *fs, const char *path, int flags, PosixFile *file) noexcept nogil:
+    cdef Place place
+    cdef int status = place_find(fs, path, &place)
+    if status < 0:
+        return status
+    file.handle.descriptor = _open_at(&place, flags)
+    if file.handle.descriptor < 0:
+        status = fail_errno(errno, "cannot open", path)
+    else:
+        member_join(&file.member, place.folder, &file.handle.descriptor)
+    folder_leave(place.folder)
+    return status
+
 
 cdef int fs_open(FileSystemHandle *fs, const char *path, int mode, FileHandle **out) noexcept nogil:
     cdef FileHandle *handle
@@ -75,7 +105,7 @@ cdef int fs_open(FileSystemHandle *fs, const char *path, int mode, FileHandle **
         flags = O_RDWR
     else:
         return fail(INVALID, "no such open mode", path, <uint64_t> NO_OFFSET)
-    handle = <FileHandle *> calloc(1, sizeof(FileHandle))
+    handle = <FileHandle *> calloc(1, sizeof(PosixFile))
     if handle == NULL:
         return fail(NO_MEMORY, NULL, path, <uint64_t> NO_OFFSET)
     handle.descriptor = -1
@@ -86,12 +116,7 @@ cdef int fs_open(FileSystemHandle *fs, const char *path, int mode, FileHandle **
     if fs.target != NULL:
         status = bridged_open(fs.target, path, mode, &handle.target)
     else:
-        status = 0
-        handle.descriptor = c_open(path, flags | O_CLOEXEC, FILE_PERMISSIONS)
-        while handle.descriptor < 0 and errno == EINTR:
-            handle.descriptor = c_open(path, flags | O_CLOEXEC, FILE_PERMISSIONS)
-        if handle.descriptor < 0:
-            status = fail_errno(errno, "cannot open", path)
+        status = _open_posix(fs, path, flags, <PosixFile *> handle)
     if status < 0:
         free(handle.path)
         free(handle)
@@ -101,52 +126,86 @@ cdef int fs_open(FileSystemHandle *fs, const char *path, int mode, FileHandle **
     return 0
 
 
+cdef int _name_anew(FileSystemHandle *fs, const char *source, const char *target, bint keeps_old) noexcept nogil:
+    cdef Place old, new
+    cdef int status = place_find(fs, source, &old)
+    if status < 0:
+        return status
+    status = place_find(fs, target, &new)
+    if status >= 0:
+        if keeps_old and linkat(old.descriptor, old.name, new.descriptor, new.name, 0) != 0:
+            status = fail_errno(errno, "cannot link", source)
+        elif not keeps_old and renameat(old.descriptor, old.name, new.descriptor, new.name) != 0:
+            status = fail_errno(errno, "cannot rename", source)
+        folder_leave(new.folder)
+    folder_leave(old.folder)
+    return status
+
+
 cdef int fs_rename(FileSystemHandle *fs, const char *source, const char *target) noexcept nogil:
     if fs.target != NULL:
         return bridged_names(fs.target, "rename", "cannot rename", source, target)
-    if c_rename(source, target) != 0:
-        return fail_errno(errno, "cannot rename", source)
-    return 0
+    return _name_anew(fs, source, target, False)
 
 
 cdef int fs_link(FileSystemHandle *fs, const char *source, const char *target) noexcept nogil:
     if fs.target != NULL:
         return bridged_names(fs.target, "link", "cannot link", source, target)
-    if c_link(source, target) != 0:
-        return fail_errno(errno, "cannot link", source)
-    return 0
+    return _name_anew(fs, source, target, True)
 
 
 cdef int fs_unlink(FileSystemHandle *fs, const char *path) noexcept nogil:
+    cdef Place place
+    cdef int status
     if fs.target != NULL:
         return bridged_names(fs.target, "unlink", "cannot remove", path, NULL)
-    if c_unlink(path) != 0:
-        return fail_errno(errno, "cannot remove", path)
-    return 0
+    status = place_find(fs, path, &place)
+    if status < 0:
+        return status
+    if unlinkat(place.descriptor, place.name, 0) != 0:
+        status = fail_errno(errno, "cannot remove", path)
+    folder_leave(place.folder)
+    return status
 
 
 cdef int fs_sync_dir(FileSystemHandle *fs, const char *path) noexcept nogil:
-    cdef int descriptor, status = 0
+    cdef Place place
+    cdef int descriptor, status
     if fs.target != NULL:
         return bridged_names(fs.target, "sync_dir", "cannot sync the folder", path, NULL)
-    descriptor = c_open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-    while descriptor < 0 and errno == EINTR:
-        descriptor = c_open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+    status = place_find(fs, path, &place)
+    if status < 0:
+        return status
+    descriptor = _open_at(&place, O_RDONLY | O_DIRECTORY)
     if descriptor < 0:
-        return fail_errno(errno, "cannot open the folder", path)
-    if c_fsync(descriptor) != 0:
-        status = fail_errno(errno, "cannot sync the folder", path)
-    c_close(descriptor)
+        status = fail_errno(errno, "cannot open the folder", path)
+    else:
+        if c_fsync(descriptor) != 0:
+            status = fail_errno(errno, "cannot sync the folder", path)
+        c_close(descriptor)
+    folder_leave(place.folder)
     return status
 
 
 # ---- contents ------------------------------------------------------------------------------------
+
+cdef inline int _enter(FileHandle *file) noexcept nogil:
+    return folder_enter(_folder_of(file), file.path)
+
+
+# Ends what _enter() began. `error`: errno of the call in between, or 0.
+cdef inline int _leave(FileHandle *file, int error, const char *message) noexcept nogil:
+    folder_leave(_folder_of(file))
+    return fail_errno(error, message, file.path) if error else 0
+
 
 cdef int64_t file_pread(FileHandle *file, void *buffer, size_t size, uint64_t offset) noexcept nogil:
     cdef size_t done = 0
     cdef ssize_t part
     if file.target != NULL:
         return bridged_pread(file.target, file.path, buffer, size, offset)
+    if _enter(file) < 0:
+        return CLOSED
     while done < size:
         part = c_pread(file.descriptor, <char *> buffer + done, size - done, <off_t> (offset + done))
         if part == 0:
@@ -154,7 +213,8 @@ cdef int64_t file_pread(FileHandle *file, void *buffer, size_t size, uint64_t of
         if part > 0:
             done += <size_t> part
         elif errno != EINTR:
-            return fail_errno(errno, "cannot read", file.path)
+            return _leave(file, errno, "cannot read")
+    _leave(file, 0, NULL)
     return <int64_t> done
 
 
@@ -180,13 +240,15 @@ cdef int file_pread_exact(FileHandle *file, void *buffer, size_t size, uint64_t 
 cdef int _write_all(FileHandle *file, const char *data, size_t size, uint64_t offset) noexcept nogil:
     cdef size_t done = 0
     cdef ssize_t part
+    if _enter(file) < 0:
+        return CLOSED
     while done < size:
         part = c_pwrite(file.descriptor, data + done, size - done, <off_t> (offset + done))
         if part >= 0:
             done += <size_t> part
         elif errno != EINTR:
-            return fail_errno(errno, "cannot write", file.path)
-    return 0
+            return _leave(file, errno, "cannot write")
+    return _leave(file, 0, NULL)
 
 
 cdef int file_pwrite(FileHandle *file, const void *data, size_t size, uint64_t offset) noexcept nogil:
@@ -202,9 +264,9 @@ cdef int file_pwrite(FileHandle *file, const void *data, size_t size, uint64_t o
 cdef int file_sync(FileHandle *file) noexcept nogil:
     if file.target != NULL:
         return bridged_sync(file.target, file.path)
-    if c_fdatasync(file.descriptor) != 0:
-        return fail_errno(errno, "cannot sync", file.path)
-    return 0
+    if _enter(file) < 0:
+        return CLOSED
+    return _leave(file, errno if c_fdatasync(file.descriptor) != 0 else 0, "cannot sync")
 
 
 cdef int file_allocate(FileHandle *file, uint64_t size) noexcept nogil:
@@ -213,11 +275,11 @@ cdef int file_allocate(FileHandle *file, uint64_t size) noexcept nogil:
         return bridged_allocate(file.target, file.path, size)
     if size == 0:
         return 0
+    if _enter(file) < 0:
+        return CLOSED
     while result == EINTR:           # this call returns the error and leaves errno alone
         result = posix_fallocate(file.descriptor, 0, <off_t> size)
-    if result != 0:
-        return fail_errno(result, "cannot reserve space", file.path)
-    return 0
+    return _leave(file, result, "cannot reserve space")
 
 
 cdef int file_map(FileHandle *file, size_t size) noexcept nogil:
@@ -228,12 +290,14 @@ cdef int file_map(FileHandle *file, size_t size) noexcept nogil:
     status = file_unmap(file)
     if status < 0 or size == 0:
         return status
+    if _enter(file) < 0:
+        return CLOSED
     address = c_mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, file.descriptor, 0)
     if address == MAP_FAILED:
-        return fail_errno(errno, "cannot map", file.path)
+        return _leave(file, errno, "cannot map")
     file.map = <char *> address
     file.map_size = size
-    return 0
+    return _leave(file, 0, NULL)
 
 
 cdef int file_unmap(FileHandle *file) noexcept nogil:
@@ -254,18 +318,23 @@ cdef int file_truncate(FileHandle *file, uint64_t size) noexcept nogil:
         status = file_unmap(file)
         if status < 0:
             return status
+    if _enter(file) < 0:
+        return CLOSED
     while c_ftruncate(file.descriptor, <off_t> size) != 0:
         if errno != EINTR:
-            return fail_errno(errno, "cannot set the length", file.path)
-    return 0
+            return _leave(file, errno, "cannot set the length")
+    return _leave(file, 0, NULL)
 
 
 cdef int64_t file_size(FileHandle *file) noexcept nogil:
     cdef stat_result result
     if file.target != NULL:
         return bridged_size(file.target, file.path)
+    if _enter(file) < 0:
+        return CLOSED
     if c_fstat(file.descriptor, &result) != 0:
-        return fail_errno(errno, "cannot read the length", file.path)
+        return _leave(file, errno, "cannot read the length")
+    _leave(file, 0, NULL)
     return <int64_t> result.st_size
 
 
@@ -276,7 +345,7 @@ cdef void file_close(FileHandle *file) noexcept nogil:
         bridged_close(file.target)
     else:
         file_unmap(file)
-        c_close(file.descriptor)
+        member_close(&(<PosixFile *> file).member)
     free(file.path)
     free(file)
     count_death(OPEN_FILE)
@@ -503,29 +572,54 @@ cdef class FileSystem:
 
 @cython.final
 cdef class PosixFileSystem(FileSystem):
-    """The operating system's files."""
+    """The operating system's files. In a folder that it has locked, paths mean that folder's files: folders.pyx."""
 
     def __init__(self):
         self.handle.target = NULL
 
+    def __dealloc__(self):
+        folders_forget(&self.handle)
+
+    cdef object at(self, path, action):
+        """action(name, dir_fd=descriptor), as the functions of `os` take them."""
+        cdef bytes encoded = _encoded(path)
+        cdef Place place
+        cdef int status = place_find(&self.handle, encoded, &place)
+        if status < 0:
+            raise_status(status)
+        # A copy, because Python code may run the garbage collector, which may release the lock and wait for us.
+        status = -1 if place.folder == NULL else c_fcntl(place.descriptor, F_DUPFD_CLOEXEC, 0)
+        folder_leave(place.folder)
+        if place.folder == NULL:
+            return action(encoded)
+        if status < 0:
+            raise_status(fail_errno(errno, "cannot open the folder", encoded))
+        try:
+            return action(<bytes> place.name, dir_fd=status)
+        finally:
+            c_close(status)
+
     def list_dir(self, path):
         """The names in a folder, sorted."""
         try:
-            return sorted(os.listdir(path))
+            return sorted(self.at(path, _names))
         except OSError as error:
             _raise_exception(error, "cannot list", path)
 
     def make_dir(self, path):
         """Creates a folder, unless it exists."""
         try:
-            os.mkdir(path)
+            self.at(path, _make_dir)
         except OSError as error:
-            if not os.path.isdir(path):
-                _raise_exception(error, "cannot make the folder", path)
+            _raise_exception(error, "cannot make the folder", path)
 
     def exists(self, path):
         """Whether there is a file or folder of that name."""
-        return os.path.exists(path)
+        try:
+            self.at(path, os.stat)
+        except (OSError, ValueError):
+            return False
+        return True
 
     def lock(self, path):
         """Takes the lock that `path` stands for, or raises DatabaseLocked naming the process that has it.
@@ -534,10 +628,10 @@ cdef class PosixFileSystem(FileSystem):
         processes hold locks on two files that had the same name.
         """
         try:
-            return _PosixLock(os.fspath(path))
+            return folder_lock(&self.handle, os.fspath(path))
         except OSError as error:
             if isinstance(error, BlockingIOError):
-                _raise_locked(path, self.read_file(path))
+                _raise_locked(path, PosixFileSystem().read_file(path))
             if isinstance(error, FileExistsError):
                 _raise_exception(error, "this file belongs to another program; choose a new folder", path)
             _raise_exception(error, "cannot lock", path)
@@ -556,57 +650,24 @@ cdef int _raise_locked(object path, bytes holder) except -1:
     return raise_status(fail(LOCKED, text, encoded, <uint64_t> NO_OFFSET))
 
 
-class _PosixLock:
-    """flock on a file that names its holder; it also refuses a second open in the same process. `was_abandoned`: the
-    previous holder was killed."""
+def _names(name, dir_fd=None):
+    folder = os.open(name, os.O_RDONLY | os.O_DIRECTORY, dir_fd=dir_fd)
+    try:
+        return os.listdir(folder)
+    finally:
+        os.close(folder)
 
-    _descriptor = -1
 
-    def __init__(self, path):
-        self._descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, FILE_PERMISSIONS)
+def _make_dir(name, dir_fd=None):
+    try:
+        os.mkdir(name, dir_fd=dir_fd)
+    except OSError as error:
         try:
-            fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            contents = os.pread(self._descriptor, 64, 0)
-            if contents.strip(b"0123456789\n\0"):           # zeros: the machine lost power
-                raise FileExistsError(_EEXIST, "it contains another program's data")
-            self.was_abandoned = bool(contents)
-            os.ftruncate(self._descriptor, 0)
-            os.pwrite(self._descriptor, f"{os.getpid()}\n".encode(), 0)
-        except BaseException:
-            self._close()
-            raise
-        _held_locks.add(self)
-
-    def _close(self):
-        descriptor, self._descriptor = self._descriptor, -1
-        if descriptor >= 0:
-            os.close(descriptor)
-
-    def release(self):
-        """Releases the lock. Releasing twice is fine."""
-        if self._descriptor >= 0:
-            try:
-                os.ftruncate(self._descriptor, 0)
-            except OSError:
-                pass                 # harmless: the next holder looks for leftover files and finds none
-            fcntl.flock(self._descriptor, fcntl.LOCK_UN)
-        self._close()
-
-    def __del__(self):
-        self._close()
-
-
-# A forked child shares the parent's lock and would hold it after the parent's death, so the child closes it. Closing
-# does not unlock while the parent has the file open.
-_held_locks = weakref.WeakSet()
-
-
-def _close_inherited_locks():
-    for lock in list(_held_locks):
-        lock._close()
-
-
-os.register_at_fork(after_in_child=_close_inherited_locks)
+            if stat.S_ISDIR(os.stat(name, dir_fd=dir_fd).st_mode):
+                return
+        except OSError:
+            pass
+        raise error from None
 
 
 @cython.final

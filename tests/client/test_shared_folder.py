@@ -1,15 +1,18 @@
 """A folder that several programs use: its server starts, is found, dies and is replaced."""
 from __future__ import annotations
 
+import asyncio
 import os
 import shutil
 import signal
 import subprocess
 import sys
+import sysconfig
 import tempfile
 import threading
-import time
+import venv
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -17,21 +20,21 @@ from waiting import until
 
 import phantomdb
 from phantomdb.client.errors import Unauthorized
-from phantomdb.core.errors import DatabaseLocked, ForkedProcess, StorageError
+from phantomdb.core.errors import DatabaseLocked, ForkedProcess, PhantomError, StorageError
 
 PROGRAM = """
 import sys, phantomdb
 with phantomdb.connect(sys.argv[1]) as db:
     db.sql("CREATE TABLE IF NOT EXISTS item (id integer)")
     with open(f"{sys.argv[1]}/LOCK") as lock:
-        print(lock.read())
+        print(lock.read().strip(), flush=True)
+    sys.stdin.read()
 """
 
 
 @pytest.fixture
-def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+def folder(tmp_path: Path) -> Iterator[Path]:
     """On a path that is longer than a socket's name may be."""
-    monkeypatch.setenv("PHANTOMDB_LINGER_S", "0.5")
     folder = tmp_path / ("long" * 30) / "shop"
     folder.parent.mkdir()
     yield folder
@@ -43,9 +46,11 @@ def server_of(folder: Path) -> int:
 
 
 def test_programs_that_start_at_one_instant_share_a_server(folder: Path) -> None:
-    programs = [subprocess.Popen([sys.executable, "-c", PROGRAM, str(folder)], stdout=subprocess.PIPE, text=True)
-                for _ in range(3)]
-    answers = [program.communicate(timeout=120)[0] for program in programs]
+    programs = [subprocess.Popen([sys.executable, "-c", PROGRAM, str(folder)], stdin=subprocess.PIPE,
+                                 stdout=subprocess.PIPE, text=True) for _ in range(3)]
+    answers = [program.stdout.readline() for program in programs]
+    for program in programs:
+        program.communicate(timeout=120)
     assert [program.returncode for program in programs] == [0, 0, 0] and len(set(answers)) == 1
 
 
@@ -153,15 +158,102 @@ with phantomdb.connect(sys.argv[1]).transaction() as txn:
             assert txn.sql("SELECT id FROM item FOR UPDATE").fetchall() == [(1,)]
 
 
-def test_a_folder_that_was_removed_and_made_anew(folder: Path) -> None:
-    """The server of the old one ends later, and leaves the new one alone."""
-    phantomdb.connect(folder).close()
-    shutil.rmtree(folder)
+def is_free(folder: Path) -> bool:
+    return not (folder / "LOCK").read_text() and not (folder / "node.sock").exists()
+
+
+def close_awaited(folder: Path) -> None:
+    async def work() -> None:
+        async with phantomdb.aio.connect(folder) as db:
+            await db.sql("SELECT 1")
+    asyncio.run(work())
+
+
+def close_pymongo(folder: Path) -> None:
+    with phantomdb.MongoClient(folder) as client:
+        client.main.item.insert_one({})
+
+
+def end_program(folder: Path) -> None:
+    program = "import sys, phantomdb; db = phantomdb.connect(sys.argv[1]); db.kv.put(b'a', b'1')"
+    subprocess.run([sys.executable, "-c", program, folder], check=True)
+
+
+@pytest.mark.parametrize("use", [lambda folder: phantomdb.connect(folder).close(), close_awaited, close_pymongo,
+                                 lambda folder: phantomdb.dbapi.connect(folder, shared=True).close(), end_program])
+def test_the_last_program_leaves_the_folder_free(folder: Path, use: Callable[[Path], None]) -> None:
+    use(folder)
+    assert is_free(folder)
+
+
+def test_the_server_stays_for_others_and_comes_back_without_a_new_process(folder: Path) -> None:
     with phantomdb.connect(folder) as db:
-        time.sleep(1.5)
-        db.sql("CREATE TABLE item (id integer)")
-        with phantomdb.connect(folder) as other:
-            assert other.sql("SELECT * FROM item").fetchall() == []
+        server = server_of(folder)
+        db.sql("CREATE TEMPORARY TABLE mine (id integer)")
+        phantomdb.connect(folder).close()
+        assert db.sql("SELECT * FROM mine").fetchall() == []
+    with phantomdb.open(folder) as own:
+        own.kv.put(b"a", b"1")
+    with phantomdb.connect(folder) as db:
+        assert (server_of(folder), db.kv.get(b"a")) == (server, b"1")
+
+
+@pytest.mark.parametrize("read_only", [False, True])
+def test_open_waits_for_the_server_of_a_killed_program(folder: Path, read_only: bool) -> None:
+    program = "import os, sys, phantomdb; db = phantomdb.connect(sys.argv[1]); db.kv.put(b'a', b'1'); os._exit(0)"
+    subprocess.run([sys.executable, "-c", program, folder], check=True)
+    with phantomdb.open(folder, read_only=read_only) as db:
+        assert db.kv.get(b"a") == b"1"
+
+
+def test_programs_come_and_go(folder: Path) -> None:
+    def work(name: int) -> None:
+        for number in range(10):
+            with phantomdb.connect(folder) as db:
+                db.kv.put(bytes([name, number]), b"")
+
+    with ThreadPoolExecutor(3) as pool:
+        list(pool.map(work, range(3)))
+    with phantomdb.open(folder) as db:
+        assert len(list(db.kv.scan())) == 30
+
+
+@pytest.mark.parametrize("how", [shutil.rmtree, lambda folder: folder.rename(folder.with_name("old"))])
+def test_a_connected_program_goes_on_with_a_restored_folder(folder: Path, how: Callable[[Path], object]) -> None:
+    with phantomdb.connect(folder) as db:
+        db.kv.put(b"a", b"saved")
+        db.checkpoint(folder.with_name("backup"))
+        db.kv.put(b"a", b"later")
+        with open(folder / "LOCK") as lock:
+            how(folder)
+            until(lambda: not os.pread(lock.fileno(), 64, 0))
+        with pytest.raises(PhantomError):
+            db.kv.get(b"a")
+        assert not folder.exists()
+        shutil.copytree(folder.with_name("backup"), folder)
+        assert db.kv.get(b"a") == b"saved"
+
+
+def test_the_server_does_not_outlive_its_installation(folder: Path, tmp_path: Path) -> None:
+    shutil.copytree(Path(phantomdb.__file__).parent, tmp_path / "release" / "phantomdb")
+    with subprocess.Popen([sys.executable, "-c", PROGRAM, folder], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          cwd=tmp_path / "release") as old:
+        assert old.stdout is not None
+        server = int(old.stdout.readline())
+        with phantomdb.connect(folder) as db:
+            old.communicate(timeout=120)
+            shutil.rmtree(tmp_path / "release")
+            assert db.collection("note").insert_one({"_id": 1}).inserted_id == 1
+            assert server_of(folder) != server
+
+
+def test_the_server_starts_beside_an_old_backport(folder: Path, tmp_path: Path) -> None:
+    venv.create(tmp_path / "env", symlinks=True)
+    packages = Path(sysconfig.get_path("purelib", vars={"base": tmp_path / "env"}))
+    (packages / "phantomdb").symlink_to(Path(phantomdb.__file__).parent)
+    (packages / "needed.pth").write_text(sysconfig.get_path("purelib"))
+    (packages / "typing.py").write_text("raise AttributeError('for Python 3.4')")
+    subprocess.run([tmp_path / "env" / "bin" / "python", "-I", "-c", PROGRAM, folder], input=b"", check=True)
 
 
 @pytest.mark.usefixtures("ctrl_c")
@@ -190,7 +282,6 @@ def test_a_folder_without_sockets_says_so(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can be somebody else")
-@pytest.mark.usefixtures("folder")                           # for the time that servers stay
 def test_another_user_is_not_let_in() -> None:
     def as_nobody() -> None:
         os.setgid(65534)
