@@ -16,6 +16,7 @@ from phantomdb.cluster.members import Members
 from phantomdb.core.errors import DiskFull
 from phantomdb.core.storage.replication import save_state
 from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.term import Term
 
 STATE_BYTES = 8                      # what a saved state counts in `written`
 
@@ -116,12 +117,16 @@ class StoreLog:
 
     def lead(self, term: int, members: Members) -> tuple[int, int]:
         try:
-            return self.replica.lead(msgspec.msgpack.encode(_Mark(term, members)))
+            before, index = self.replica.lead(msgspec.msgpack.encode(_Mark(term, members)))
         except DiskFull as error:
             raise LogFull from error
+        if self.store.term.is_over:                              # else the mark only changes the members
+            self.store.term = Term(first_ts=index - 1)
+        return before, index
 
     def follow(self) -> None:
         self.replica.follow()
+        self.store.term.end()
 
     def cut(self, after: int) -> None:
         try:

@@ -1,7 +1,8 @@
 """Advisory locks: numbers that programs agree on, so that only one of them runs a migration or a nightly job.
 
 A holder may take a lock several times and must release it as often; a lock taken for a transaction ends with it.
-Several holders may have a shared lock. Advisory locks block only each other, never reads or writes.
+Several holders may have a shared lock. Advisory locks block only each other, never reads or writes. In a cluster they
+end with the leader's term (storage/term.py).
 """
 from __future__ import annotations
 
@@ -10,24 +11,38 @@ import time
 from collections import Counter, deque
 from collections.abc import Callable
 
-from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.errors import NotLeader, RetryableConflict
 
 Key = tuple[str, tuple[int, ...]]                        # database, and one number or two: separate key spaces
 CHECK_S, LONGEST_CHECK_S = 0.1, 0.5                      # between checks whether a waiting statement must end
 
 
 class AdvisoryHolder:
-    """A session as a holder of locks. They are released when it is garbage collected."""
+    """A session as a holder of locks, with the functions and triggers that run in it. The locks are released when it is
+    garbage collected. `locks`: those of the term in which it last asked for one."""
 
-    def __init__(self, locks: AdvisoryLocks) -> None:
-        self._locks, self.number = locks, id(self)
+    __slots__ = ("locks", "number")
+
+    def __init__(self) -> None:
+        self.locks: AdvisoryLocks | None = None
+        self.number = id(self)
+
+    @property
+    def holds_any(self) -> bool:
+        return self.locks is not None and self.locks.is_held_by(self.number)
+
+    def require_locks(self) -> None:
+        """Raises NotLeader if it had locks when their term ended: it must not go on as if it still had them."""
+        if self.locks is not None and self.locks.is_closed and self.holds_any:
+            raise NotLeader("this session's advisory locks were lost when this node stopped leading; open another")
 
     def __del__(self) -> None:
-        self._locks.gone.append(self.number)                 # only queued: the collector may run at any line below
+        if self.locks is not None:
+            self.locks.gone.append(self.number)              # only queued: the collector may run at any line below
 
 
 class AdvisoryLocks:
-    """The advisory locks of one database folder. Any thread may call any method."""
+    """The advisory locks of one database folder in one term. Any thread may call any method."""
 
     def __init__(self) -> None:
         self._mutex = threading.RLock()                      # guards what follows
@@ -36,11 +51,12 @@ class AdvisoryLocks:
         # The longest waiter first. Each has its own condition, so that a release does not wake them all.
         self._waiting: dict[int, tuple[Key, bool, threading.Condition]] = {}
         self.gone: deque[int] = deque()                      # holders whose locks must be released
+        self.is_closed = False
 
     def acquire(self, holder: int, key: Key, *, is_shared: bool, is_local: bool, timeout_s: float | None,
                 check: Callable[[], None]) -> bool:
         """Whether `holder` got the lock. With `timeout_s` None it waits without limit. `check` is called during the
-        wait and may end it by raising. RetryableConflict: a deadlock."""
+        wait and may end it by raising. RetryableConflict: a deadlock. NotLeader: the term is over."""
         end = None if timeout_s is None else time.monotonic() + timeout_s
         pause_s = CHECK_S
         with self._mutex:
@@ -88,9 +104,18 @@ class AdvisoryLocks:
         with self._mutex:
             return any(holder in holders for holders in self._held.values())
 
+    def close(self) -> None:
+        """Ends all waits, and grants no lock any more."""
+        with self._mutex:
+            self.is_closed = True
+            for _, _, turn in self._waiting.values():
+                turn.notify()
+
     # ---- the methods below are called with the mutex held
 
     def _is_taken(self, holder: int, key: Key, is_shared: bool) -> bool:
+        if self.is_closed:
+            raise NotLeader
         while self.gone:
             self.release_all(self.gone.popleft())
         return bool(self._blockers(holder, key, is_shared))

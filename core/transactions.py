@@ -95,7 +95,7 @@ class Transaction(KeyTransaction):
         self._session, self._joined = session, joined
 
 
-hide(Transaction, "age", "core", "is_holding", "lock", "settle", "settles", "use")
+hide(Transaction, "age", "core", "is_holding", "lock", "settle", "settles", "term", "use")
 hide(TransactionKeyValue, "cover", "get_validated", "own_writes")
 
 
@@ -105,7 +105,7 @@ class _Joined(KeyTransaction):
 
     def __init__(self, transaction: Transaction) -> None:
         self.isolation, self.core, self.kv = transaction.isolation, transaction.core, transaction.kv
-        self._locks, self._holder = transaction._locks, transaction._holder
+        self.term, self._locks, self._holder = transaction.term, transaction._locks, transaction._holder
         self.follow(transaction)
 
     def follow(self, transaction: Transaction) -> None:

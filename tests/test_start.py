@@ -24,7 +24,8 @@ OPENING = {
         own_rows quorum read_cursor read_set replay retention runs scan spilled status table table_cursor table_reader
         table_writer transaction values view write_set""",
     "core.catalog": "keys upkeep",
-    "core.storage": "background file_names limits locks manifest picker store store_files timestamps transactions tree",
+    "core.storage": """
+        background file_names limits locks manifest picker store store_files term timestamps transactions tree""",
 }
 STATEMENT = {
     "": "frontends",

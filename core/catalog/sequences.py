@@ -4,7 +4,8 @@
 
 A small transaction of its own reserves a block of values, which are then given out from memory. So a rollback returns
 no value, and no writer waits for another; a crash skips the rest of a block. The counter's commit precedes, in the log,
-every commit that uses one of its values, so a power cut loses both or neither.
+every commit that uses one of its values, so a power cut loses both or neither. Blocks end with the term in which they
+were reserved (storage/term.py), since another leader may move the counter.
 """
 from __future__ import annotations
 
@@ -46,13 +47,18 @@ class _Counter:
         self.last: int | None = None                             # the last value given out
 
 
+class _Counters(dict[int, _Counter]):
+    """The counters of one term, by the id of their sequence."""
+
+    def close(self) -> None:
+        """Nobody waits here for long: the commit of a reservation ends with the term."""
+
+
 class SequenceStore:
     """All counters of a database. All threads may share it."""
 
     def __init__(self, store: LocalStore) -> None:
         self._store = store
-        self._counters: dict[int, _Counter] = {}
-        self._mutex = threading.Lock()                           # guards the creation of counters
         self._taken = threading.local()                          # see note()
 
     def next(self, sequence: Sequence) -> int:
@@ -80,9 +86,7 @@ class SequenceStore:
 
     def next_row_ids(self, table: int, count: int = 1) -> range:
         """`count` consecutive ids for rows of a table without a primary key."""
-        counter = self._counters.get(table)
-        if counter is None:
-            counter = self._counter(Sequence(table, 0, "row ids"))
+        counter = self._store.term.part(_Counters).get(table) or self._counter(Sequence(table, 0, "row ids"))
         return self._take(counter.sequence, count, ROW_ID_BLOCK)
 
     def new_id(self) -> int:
@@ -93,7 +97,7 @@ class SequenceStore:
     def current(self, sequence: Sequence) -> tuple[int, bool]:
         """(last value, whether it was given out), as PostgreSQL shows a sequence; after a crash, the last value
         reserved."""
-        counter = self._counter(sequence)
+        counter = _Counter(sequence) if self._store.term.is_over else self._counter(sequence)
         with counter.lock:
             if counter.last is not None:
                 is_called = sequence.minimum <= counter.last <= sequence.maximum     # else all were returned
@@ -120,7 +124,7 @@ class SequenceStore:
         cluster does not call it: it may no longer lead, or might wait for nodes that are already closed."""
         if self._store.replica is not None:
             return
-        for counter in list(self._counters.values()):
+        for counter in list(self._store.term.part(_Counters).values()):
             with counter.lock:
                 if counter.left:
                     self._run(partial(_return, counter))
@@ -129,12 +133,13 @@ class SequenceStore:
     # ---------------------------------------------------------------- blocks
 
     def _counter(self, sequence: Sequence) -> _Counter:
-        with self._mutex:
-            return self._counters.setdefault(sequence.id, _Counter(sequence))
+        """Raises NotLeader on a follower."""
+        counters = self._store.term.part(_Counters)
+        return counters.get(sequence.id) or counters.setdefault(sequence.id, _Counter(sequence))
 
     def _take(self, sequence: Sequence, count: int, block: int) -> range:
         """`count` consecutive values; more than one only if the increment is 1."""
-        counter = self._counters.get(sequence.id) or self._counter(sequence)
+        counter = self._counter(sequence)
         with counter.lock:
             if counter.sequence is not sequence and counter.sequence != sequence:
                 if counter.left:                             # altered: the reserved values may be invalid now

@@ -15,7 +15,6 @@ from phantomdb.core.query.errors import UndefinedTable
 from phantomdb.core.tables.rows import TableStore
 
 if TYPE_CHECKING:
-    from phantomdb.core.advisory_locks import AdvisoryLocks
     from phantomdb.core.query.planning.figures import FiguresCache
     from phantomdb.core.query.vector.column_cache import ColumnCache
     from phantomdb.core.query.vector.executor import VectorExecutor
@@ -81,11 +80,6 @@ class QueryEngine:
         """Starts with this process's first definition, or at once if the database has work pending."""
         from phantomdb.core.tables.upkeep import Upkeep
         return Upkeep(self.tables)
-
-    @_Part
-    def advisory_locks(self) -> AdvisoryLocks:
-        from phantomdb.core.advisory_locks import AdvisoryLocks
-        return AdvisoryLocks()
 
     def existing(self, part: str) -> Any:
         """One of the lazy parts above; None if it has not been created."""

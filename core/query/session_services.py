@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from phantomdb.core.advisory_locks import AdvisoryLocks
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import (
@@ -90,19 +91,17 @@ class SessionLocks:
     """pg_advisory_lock() and related functions for one statement. One or two `numbers` identify a lock."""
 
     def __init__(self, session: SessionState, rows: RowTransaction) -> None:
-        self._session, self._rows, self._locks = session, rows, session.engine.advisory_locks
+        self._session, self._rows = session, rows
 
     def take(self, numbers: tuple[int, ...], *, is_shared: bool, is_local: bool, waits: bool) -> bool:
         """Whether the lock was acquired. A transaction that has read nothing yet then sees what the previous holder has
-        committed. LockNotAvailable: lock_timeout has expired."""
-        from phantomdb.core.advisory_locks import AdvisoryHolder
-        session = self._session
-        if session.advisory_holder is None:
-            session.advisory_holder = AdvisoryHolder(self._locks)
+        committed. LockNotAvailable: lock_timeout has expired. NotLeader: only a leader grants locks."""
+        session, holder = self._session, self._session.advisory_holder
+        locks = holder.locks = self._rows.transaction.term.part(AdvisoryLocks)
         is_patient = session.settings.get("lock_timeout", "0") == "0"
         timeout_s = 0.0 if not waits else None if is_patient else session.lock_timeout_s
-        is_taken = self._locks.acquire(session.advisory_holder.number, (session.name, numbers), is_shared=is_shared,
-                                       is_local=is_local, timeout_s=timeout_s, check=context.current().check)
+        is_taken = locks.acquire(holder.number, (session.name, numbers), is_shared=is_shared, is_local=is_local,
+                                 timeout_s=timeout_s, check=context.current().check)
         if waits and not is_taken:
             raise LockNotAvailable("canceling statement due to lock timeout")
         session.refresh(self._rows)
@@ -111,8 +110,8 @@ class SessionLocks:
     def give_back(self, numbers: tuple[int, ...], *, is_shared: bool) -> bool:
         """Releases a session lock; False: the session does not hold it."""
         holder = self._session.advisory_holder
-        return holder is not None and self._locks.release(holder.number, (self._session.name, numbers),
-                                                          is_shared=is_shared)
+        return holder.locks is not None and holder.locks.release(holder.number, (self._session.name, numbers),
+                                                                 is_shared=is_shared)
 
     def give_back_all(self) -> None:
         """Releases all session locks."""

@@ -5,6 +5,7 @@ from collections.abc import Callable, Hashable
 from typing import TYPE_CHECKING, Literal, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core.advisory_locks import AdvisoryHolder
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.query.errors import InsufficientPrivilege, InvalidTransactionState
@@ -15,7 +16,6 @@ from phantomdb.core.tables.temporary import TemporaryObjects
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.writes import LoneChanges
     from phantomdb.core._ext.storage.transaction import TransactionCore
-    from phantomdb.core.advisory_locks import AdvisoryHolder
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.cancellation import Cancellation
     from phantomdb.core.query.context import Configuration
@@ -98,7 +98,7 @@ class SessionState:
         self._settings_before: SessionSettings | None = None             # at BEGIN; None: they are unchanged
         self._settings_after: SessionSettings | None = None              # what a commit leaves, after SET LOCAL
         self.sequence_values: dict[int, int] = {}            # last taken, by sequence; 0: of any
-        self.advisory_holder: AdvisoryHolder | None = None   # once it has taken an advisory lock
+        self.advisory_holder = AdvisoryHolder()
         self.commits: Commits | None = None
         self.lone_changes: LoneChanges | None = None         # created on first use (fast/statements.py)
 
@@ -162,8 +162,7 @@ class SessionState:
     @property
     def holds_state(self) -> bool:
         """Whether the session has temporary objects, advisory locks or cursors, so that a new one cannot replace it."""
-        return bool(self.cursors or self._temporary.are_used or (
-            self.advisory_holder is not None and self.engine.advisory_locks.is_held_by(self.advisory_holder.number)))
+        return bool(self.cursors or self._temporary.are_used or self.advisory_holder.holds_any)
 
     @property
     def has_work_at_commit(self) -> bool:
@@ -188,8 +187,8 @@ class SessionState:
 
     def release_locks(self, *, are_local: bool | None = None) -> None:
         """Releases the advisory locks taken for the transaction, or those for the session; None: both."""
-        if self.advisory_holder is not None:
-            self.engine.advisory_locks.release_all(self.advisory_holder.number, are_local=are_local)
+        if (locks := self.advisory_holder.locks) is not None:
+            locks.release_all(self.advisory_holder.number, are_local=are_local)
 
     def _require(self) -> tuple[KeyTransaction, RowTransaction]:
         if self._transaction is None or self.rows is None:
@@ -219,7 +218,9 @@ class SessionState:
             transaction.rollback()
 
     def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
-        """All rows as the transaction sees them, with the temporary tables of this session."""
+        """All rows as the transaction sees them, with the temporary tables of this session. Raises NotLeader if the
+        session has lost advisory locks."""
+        self.advisory_holder.require_locks()
         rows = self.engine.tables.rows(transaction)
         rows.catalog = self._temporary.seen_with(rows.catalog)
         return rows

@@ -22,7 +22,7 @@ import time
 from collections import deque
 from typing import Protocol
 
-from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict, TransactionClosed
+from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError, RetryableConflict, TransactionClosed
 from phantomdb.core.stopping import check, thread
 
 KEY_TEXT_BYTES = 64
@@ -66,14 +66,17 @@ class LockTable:
         self._locks: dict[bytes, _Lock] = {}                    # only keys that are held
         self._held: dict[LockOwner, list[_Lock]] = {}           # only owners that hold a key
         self._waiting: dict[LockOwner, _Waiter] = {}
+        self._is_closed = False
 
     def acquire(self, owner: LockOwner, key: bytes, timeout_s: float) -> None:
         """Locks `key` for `owner`, waiting up to `timeout_s`; returns at once if `owner` holds it already.
 
         RetryableConflict: the time is up, or waiting would be a deadlock. TransactionClosed: the owner's locks were
-        released meanwhile. Locks that the owner already held are kept in both cases.
+        released meanwhile. Locks that the owner already held are kept in both cases. NotLeader: the table is closed.
         """
         with self._mutex:
+            if self._is_closed:
+                raise NotLeader
             if owner in self._waiting:
                 raise InvalidArgument("the transaction is waiting for a lock in another thread")
             lock = self._locks.get(key)
@@ -101,6 +104,13 @@ class LockTable:
                 self._dismiss(waiter, TransactionClosed())
             for lock in self._held.pop(owner, ()):
                 self._hand_over(lock)
+
+    def close(self) -> None:
+        """Ends all waits, and grants no lock any more: the term is over (term.py)."""
+        with self._mutex:
+            self._is_closed = True
+            for waiter in list(self._waiting.values()):
+                self._dismiss(waiter, NotLeader())
 
     def holder(self, key: bytes) -> LockOwner | None:
         """The current holder of `key`."""

@@ -26,6 +26,7 @@ def replicate(store: StoreFiles) -> Replica:
     begins now."""
     if store.file_system.exists(marker := store.path(REPLACE)):      # a replacement that had not begun:
         store.file_system.unlink(marker)                             # the old database continues
+    store.term.end()                                                 # it follows until it is elected
     start = store.tree.log_start
     if start is None:
         store.control.sync_commits()

@@ -21,10 +21,10 @@ from phantomdb.core._ext.storage.replay import recover
 from phantomdb.core._ext.storage.table import TableHandle
 from phantomdb.core.errors import (CorruptionError, FileAlreadyExists, FileMissing, NodeFolder,
                                    StorageError)
-from phantomdb.core.storage.locks import LockTable
 from phantomdb.core.storage.file_names import CURRENT, FORMAT, LOCK, NODE, REPLACE, numbered, table_name, values_name
 from phantomdb.core.storage.manifest import Manifest, database_exists, holds_files, orphans
 from phantomdb.core.options import Options
+from phantomdb.core.storage.term import Term
 from phantomdb.core.storage.tree import Edit, LogStart, TableMeta, Tree, ValueFileMeta, table_properties
 
 if TYPE_CHECKING:
@@ -64,7 +64,7 @@ class StoreFiles:
         self.directory = os.path.abspath(os.fspath(directory))
         self.home = self.directory                               # the path that the program gave
         self.file_system = as_file_system(options.file_system)
-        self.locks = LockTable()
+        self.term = Term()                                       # in a cluster, each election replaces it
         self.mutex = threading.RLock()
         self._closing = threading.Lock()
         self.ingest_mutex = threading.Lock()                     # held while an ingest's tables are installed
@@ -308,6 +308,7 @@ class StoreFiles:
         self.engine.refuse()
         if self.replica is not None:
             self.replica.end()
+            self.term.end()
 
     def _release(self, log_is_empty: bool) -> None:
         try:

@@ -84,7 +84,8 @@ class KeyTransaction(Resource):
             raise InvalidArgument(f"isolation must be one of {ISOLATIONS}, not {isolation!r}")
         self.isolation: Isolation = isolation
         self.core = TransactionCore(store.engine, isolation == "serializable", 0, store.transaction_bytes)
-        self._locks = store.locks
+        self.term = store.term
+        self._locks = self.term.locks
         self._holder = LockHolder(self.core.snapshot_timestamp if age is None else age)
         self.kv = TransactionKeyValue(self.core, prefix, self._locks, self._holder)
         self._number = 0
@@ -95,14 +96,15 @@ class KeyTransaction(Resource):
 
     def _claim(self) -> None:
         self._number = next(_numbers)
-        self._locks.acquire(self._holder, _end_of(self._number), 0.0)
+        if not self.term.is_over:                        # nobody waits for a transaction on a follower
+            self._locks.acquire(self._holder, _end_of(self._number), 0.0)
         self.core.claim(self._number)
 
     def _begin_holding(self, function: Callable[..., Any] | None = None) -> None:
         """From now until the transaction ends, nobody else can change what its statements have read: others wait. Meant
         for a transaction that failed before, as long ones often do. Transactions of the same `function` take turns,
         since they read the same keys. RetryableConflict as for lock()."""
-        self.is_holding = self.isolation == "serializable"
+        self.is_holding = self.isolation == "serializable" and not self.term.is_over
         if self.is_holding:
             if function is not None:
                 self._locks.acquire(self._holder, f"the turn of {name_of(function)}".encode(), LOCK_TIMEOUT_S)

@@ -107,11 +107,11 @@ def _forget(rows: RowTransaction, number: int) -> None:
 
 # -------------------------------------------------------------------- after a crash
 
-def left_ids(tables: TableStore) -> list[int]:
-    """The ids of temporary objects left by earlier sessions; call it before there is a session."""
-    catalog = tables.catalogs.as_of(0)
-    ids = (int.from_bytes(key[1:], "big")
-           for key, _ in KeySpace(tables.store.engine, CATALOG_PREFIX).scan(UPKEEP, after(UPKEEP)))
+def left_ids(tables: TableStore, timestamp: int = 0) -> list[int]:
+    """The ids of the temporary objects at a timestamp (0: now) at which none of today's sessions had any."""
+    catalog = tables.catalogs.as_of(timestamp)
+    with KeySpace(tables.store.engine, CATALOG_PREFIX).snapshot_at(timestamp) as snapshot:
+        ids = [int.from_bytes(key[1:], "big") for key, _ in snapshot.scan(UPKEEP, after(UPKEEP))]
     return [number for number in ids if catalog.get(number) is None]
 
 

@@ -1,6 +1,6 @@
 """Background work on tables: one thread for each open database that has tables.
 
-    at the start               removes temporary tables left by a crash                          (temporary.py)
+    at the start of a term     removes temporary tables left by a crash or an earlier leader     (temporary.py)
                                continues index builds that a crash or close has interrupted      (work.py)
     every sweep_interval_s     removes expired rows                                              (sweep.py)
 
@@ -9,6 +9,8 @@ it, and the work is tried again.
 
 CREATE INDEX builds in its caller's thread, by way of build(), so that the figures include all builds. If that fails for
 lack of space or time, the thread continues the build.
+
+In a cluster only the leader does this work. Its server calls resume() after each election.
 """
 from __future__ import annotations
 
@@ -21,7 +23,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, UPKEEP, after
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.work import BuildIndex
-from phantomdb.core.errors import DatabaseClosed
+from phantomdb.core.errors import DatabaseClosed, SnapshotTooOld
 from phantomdb.core.query.errors import UniqueViolation
 from phantomdb.core.tables.sweep import Swept, sweep_table
 from phantomdb.core.tables.temporary import left_ids, remove_left
@@ -29,7 +31,6 @@ from phantomdb.core.tables.work import build_index, run_step, unfinished_builds
 
 if TYPE_CHECKING:
     from phantomdb.core.tables.rows import TableStore
-    from phantomdb.core.storage.transactions import KeyTransaction
 
 RETRY_S = 1.0                        # after a failure
 
@@ -39,21 +40,37 @@ class _Stopped(Exception):
 
 
 class Upkeep:
-    """Created before the first definition, so any unfinished work found at that point is from an earlier process."""
+    """Created before the first definition, so any unfinished work found at that point is from an earlier process. A
+    node of a cluster looks for unfinished work in resume() instead."""
 
     def __init__(self, tables: TableStore) -> None:
         self._tables = tables
         self._interval_s = tables.store.options.sweep_interval_s
         self._condition = threading.Condition()                  # guards the fields below
         self._is_stopped = False
-        self._waiting = unfinished_builds(tables.catalogs.as_of(0))
-        self._left = left_ids(tables)
+        self._waiting: list[BuildIndex] = []
+        self._left: list[int] = []
+        if tables.store.replica is None:
+            self._waiting, self._left = unfinished_builds(tables.catalogs.as_of(0)), left_ids(tables)
         self._running: dict[BuildIndex, int] = {}                # rows added so far, by build
         self._errors: dict[str, str] = {}                        # by the work that failed and is not yet done
         self._swept = Swept()
         self._is_sweep_due = bool(self._interval_s)
         self._thread = threading.Thread(target=self._loop, name="phantomdb-upkeep", daemon=True)
         self._thread.start()
+
+    def resume(self, first_ts: int) -> None:
+        """Takes over the work that was unfinished at `first_ts`, when this node's term began. Later work has its own
+        sessions. The timestamp must be visible."""
+        try:
+            waiting, left = unfinished_builds(self._tables.catalogs.as_of(first_ts)), left_ids(self._tables, first_ts)
+        except SnapshotTooOld:                               # two may build one index; a later term removes the tables
+            waiting, left = unfinished_builds(self._tables.catalogs.as_of(0)), []
+        with self._condition:
+            self._waiting += [item for item in waiting if item not in self._waiting]
+            self._left = left
+            self._is_sweep_due = bool(self._interval_s)
+            self._condition.notify_all()
 
     def stop(self, *, waits: bool = True) -> None:
         """Ends the thread after its current transaction."""
@@ -124,12 +141,16 @@ class Upkeep:
     def _attempt(self) -> bool:
         """Runs one piece of due work; returns whether it is finished."""
         with self._condition:
-            item = self._waiting[0] if self._waiting else None
-        what = "removal of temporary tables" if self._left else (
+            if self._tables.store.term.is_over:              # the work is the leader's
+                self._waiting, self._left, self._errors, self._is_sweep_due = [], [], {}, False
+                return True
+            item, left = self._waiting[0] if self._waiting else None, self._left
+        what = "removal of temporary tables" if left else (
             "removal of expired rows" if item is None else f"index {item.index}")
         try:
-            if self._left:
-                run_step(self._tables, self._remove_left, "snapshot")
+            if left:
+                run_step(self._tables, lambda transaction: remove_left(self._tables.rows(transaction), left),
+                         "snapshot")
             elif item is None:
                 self.sweep(self._check)
             else:
@@ -142,17 +163,14 @@ class Upkeep:
                 return False
         else:
             self._errors.pop(what, None)
-        if self._left:
-            self._left.clear()
+        if left:
+            left.clear()
         elif item is None:
             self._is_sweep_due = False
         else:
             with self._condition:
                 self._waiting.remove(item)
         return True
-
-    def _remove_left(self, transaction: KeyTransaction) -> None:
-        remove_left(self._tables.rows(transaction), self._left)
 
     def _build(self, item: BuildIndex, check: Callable[[], None] = lambda: None) -> None:
         def progress(rows: int) -> None:

@@ -44,6 +44,7 @@ class FieldTypes:
     def __init__(self, engine: QueryEngine) -> None:
         self._fields, self._catalogs, self._store = engine.fields, engine.tables.catalogs, engine.store
         self._entries: dict[int, _Entry] = {}
+        self._term = self._store.term                        # of the entries: another leader may have kept other types
         self._version: tuple[Catalog, int, Hashable] | None = None           # (catalog, timestamp, version)
 
     def version(self, catalog: Catalog) -> Hashable:
@@ -60,6 +61,8 @@ class FieldTypes:
         sampled = self._fields.of(table, rows)
         if not table.is_flexible:
             return sampled
+        if self._term is not self._store.term:
+            self._term, self._entries = self._store.term, {}
         entry = self._entries.get(table.id)
         if entry is not None and entry.table is table and entry.sampled is sampled:
             return entry.known

@@ -66,7 +66,7 @@ class Actor:
 
         thread = threading.Thread(target=run)
         thread.start()
-        locks = self.session.session.engine.store.locks
+        locks = self.session.session.engine.store.term.locks
         while thread.is_alive() and not locks._waiting:
             time.sleep(0.001)
 

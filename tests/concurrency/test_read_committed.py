@@ -62,7 +62,7 @@ class Later:
         self._run: Callable[[], Any] = lambda: session.execute(text, parameters)
         self._thread = threading.Thread(target=self._work)
         self._thread.start()
-        locks, end = session.session.engine.store.locks, time.monotonic() + 10
+        locks, end = session.session.engine.store.term.locks, time.monotonic() + 10
         while not locks._waiting and time.monotonic() < end:
             assert self._thread.is_alive(), self.result
             time.sleep(0.001)
@@ -349,7 +349,7 @@ def test_nothing_is_lost_and_nobody_is_refused(durability: Any) -> None:
         together([lambda seed=seed: count(db, seed) for seed in range(8)]
                  + [lambda seed=seed: count_otherwise(db, seed) for seed in range(2)])
         assert db.sql("SELECT sum(n) FROM item").scalar() == sum(counts)
-        assert not db.store.locks._locks and db.verify()
+        assert not db.store.term.locks._locks and db.verify()
 
 
 def test_a_row_that_is_locked_is_not_changed_by_who_takes_no_locks() -> None:

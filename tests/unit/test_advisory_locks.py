@@ -107,7 +107,7 @@ def test_waits_end(one: SqlSession, two: SqlSession) -> None:
     two.execute("SET statement_timeout = 0")
     waiting = threading.Thread(target=lambda: ask(one, "pg_advisory_lock(2)"))
     waiting.start()
-    while not one.session.engine.advisory_locks._waiting:
+    while not one.session.advisory_holder.locks._waiting:
         time.sleep(0.001)
     two.execute("BEGIN")
     with pytest.raises(RetryableConflict, match="deadlock"):

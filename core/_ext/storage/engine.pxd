@@ -47,6 +47,7 @@ cdef struct Validation:
     ReadSet *reads                   # serializable: what it read. NULL: nothing to check
     bint written_keys                # snapshot isolation: the keys it writes
     Claims *own                      # "read committed": the transaction's own claims, or NULL
+    uint64_t term                    # Quorum.term when the transaction began; 0 without a quorum
 
 cdef class Engine:
     # constant after construction
@@ -151,6 +152,8 @@ cdef class Engine:
     cdef int check_writes(self, Validation *validation, const char *payload, size_t size) noexcept nogil
     cdef int add_claims(self, Claims *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil
     cdef int _check_locked(self, Validation *validation, const char *payload, size_t size) noexcept nogil
+    # NOT_LEADER unless this node has led without a break since Quorum.term was `term`. 0 if it is not replicated.
+    cdef int check_term(self, uint64_t term) noexcept nogil
     cdef int _add_claims_locked(self, Claims *own, const ReadSet *reads, const char *payload,
                                 size_t size) noexcept nogil
     # Records a gap that a reader has found, unless it was written to since or a commit is in progress.

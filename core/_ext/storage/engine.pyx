@@ -360,6 +360,8 @@ cdef class Engine:
             if status == 0 and load_u32(&self.failed):
                 status = fail(READ_ONLY if load_u32(&self.failed) == <uint32_t> READ_ONLY else FAILED, NULL, NULL,
                               <uint64_t> NO_OFFSET)
+            if status == 0 and validation != NULL:
+                status = self.check_term(validation.term)
             if status == 0 and self.frozen:
                 if self.quorum != NULL and not self.quorum.leads:
                     return fail(NOT_LEADER, NULL, NULL, <uint64_t> NO_OFFSET)
@@ -376,7 +378,7 @@ cdef class Engine:
         ts = self.last_ts + TIMESTAMP_STEP
         if now > ts:
             ts = now
-        if validation != NULL:
+        if validation != NULL and validation.own == NULL:   # claims leave nothing to validate
             token = guard_enter(self.guard)                 # the commit lock protects the view, but not its blocks
             status = self._validate(validation, payload, size, may_wait)
             guard_exit(self.guard, token)
@@ -439,10 +441,19 @@ cdef class Engine:
         cdef uint32_t token
         cdef int status = self.check_usable()
         if status == 0:
+            status = self.check_term(validation.term)
+        if status == 0:
             token = guard_enter(self.guard)
             status = self._validate(validation, payload, size, True)
             guard_exit(self.guard, token)
         return status
+
+    cdef int check_term(self, uint64_t term) noexcept nogil:
+        if self.quorum == NULL or (term != 0 and term == load_u64(&self.quorum.term)):
+            return 0
+        if term == 0:
+            return fail(NOT_LEADER, NULL, NULL, <uint64_t> NO_OFFSET)
+        return fail(NOT_LEADER, "the transaction was lost when this node stopped leading", NULL, <uint64_t> NO_OFFSET)
 
     cdef int _add_claims_locked(self, Claims *own, const ReadSet *reads, const char *payload,
                                 size_t size) noexcept nogil:
@@ -478,9 +489,10 @@ cdef class Engine:
         cdef Claims **link = &self.claims
         if claims.is_listed:
             mutex_lock(&self.commit_mutex)
-            while link[0] != claims:
+            while link[0] != claims and link[0] != NULL:    # the end of a term empties the list
                 link = &link[0].next
-            link[0] = claims.next
+            if link[0] != NULL:
+                link[0] = claims.next
             mutex_unlock(&self.commit_mutex)
         claims_free(claims)
 

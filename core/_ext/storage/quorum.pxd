@@ -19,6 +19,7 @@ cdef struct Quorum:
     bint leads                       # this node accepts commits
     uint64_t last_mark               # index of the newest mark, or where the log begins
     # atomic
+    uint64_t term                    # counts this node's elections, under the commit lock; 0 while it follows
     uint64_t withheld                # a memtable waits for its entries up to here to be committed; 0: none does
     # guarded by `mutex`
     mutex_t mutex

@@ -34,7 +34,8 @@ class Replica:
     def lead(self, mark: bytes) -> tuple[int, int]:
         """Appends a mark and starts accepting commits. Returns the indexes of the previous entry and of the mark."""
     def follow(self) -> None:
-        """Refuses commits from now on; those already waiting keep waiting for their outcome."""
+        """Refuses commits from now on. Open transactions are lost, and their claims end. Commits that already wait
+        have a moment to learn their outcome; see expire()."""
     def set_paused(self, is_paused: bool) -> None:
         """Pauses or resumes commits while this node leads."""
     def set_wake_fd(self, fd: int) -> None:
@@ -51,7 +52,8 @@ class Replica:
         """Registers ((index, end), token) for commits that TransactionCore.begin_commit() has begun, in index order and
         from one thread. settled() returns each token once its commit has an outcome."""
     def expire(self) -> None:
-        """Reports an unknown outcome for a commit that has waited too long for a majority. Call it periodically."""
+        """Reports an unknown outcome for the commits that have waited too long for a majority, and for all of them soon
+        after a step-down: only the next leader knows what became of them. Call it periodically."""
     def settled(self) -> list[tuple[Any, PhantomError | None]]:
         """(token from expect(), None or the commit's error) for each new outcome."""
     def append_mark(self, index: int, mark: bytes) -> None:

@@ -39,6 +39,7 @@ cdef enum:
     WAIT_MS = 20                     # between checks of the timeout
     ATTEMPTS = 50                    # of begin() to commit
     CUT_BYTES = 8                    # what a cut adds to `written`
+    GRACE_MS = 300                   # after a step-down, for the next leader to decide the commits that wait
     FEW_OUTCOMES = 4                 # so few outcomes are reported directly: waking a thread takes longer
 
 cdef uint64_t ALL = 0xFFFFFFFFFFFFFFFF
@@ -85,6 +86,8 @@ cdef class Replica:
     cdef list readers
     cdef uint64_t removed_bytes      # by all cuts
     cdef uint64_t lease_until_ns     # atomic
+    cdef uint64_t term_count         # how often it has begun to lead
+    cdef uint64_t grace_until_ns     # of the commits that waited when it last stopped leading
     cdef bint has_ended
     cdef uint64_t end_at_end, durable_at_end
     # Commits without a waiting thread. Guarded by the GIL.
@@ -184,6 +187,9 @@ cdef class Replica:
                 index = (before + 1) | 1
                 status = replica_append_mark(engine, data, size, index)
             if status == 0:
+                if not engine.quorum.leads:
+                    self.term_count += 1
+                    store_u64(&engine.quorum.term, self.term_count)
                 engine.quorum.leads, engine.frozen = True, False
                 condition_broadcast(&engine.room_condition)
             mutex_unlock(&engine.commit_mutex)
@@ -193,11 +199,16 @@ cdef class Replica:
         return before, index
 
     def follow(self):
-        """Refuses commits from now on; those already waiting keep waiting for their outcome."""
+        """Refuses commits from now on. Open transactions are lost, and their claims end. Commits that already wait
+        have a moment to learn their outcome; see expire()."""
         cdef Engine engine = self.engine
         store_u64(&self.lease_until_ns, 0)
         with nogil:
             mutex_lock(&engine.commit_mutex)
+            if engine.quorum.leads:
+                self.grace_until_ns = monotonic_ns() + <uint64_t> GRACE_MS * 1000000
+            store_u64(&engine.quorum.term, 0)
+            engine.claims = NULL
             engine.quorum.leads, engine.frozen = False, True
             condition_broadcast(&engine.room_condition)
             mutex_unlock(&engine.commit_mutex)
@@ -292,8 +303,13 @@ cdef class Replica:
             notify(self.answer_fd)
 
     def expire(self):
-        """Reports an unknown outcome for a commit that has waited too long for a majority. Call it periodically."""
-        if self.expected and self.expected[0][1] < monotonic_ns():
+        """Reports an unknown outcome for the commits that have waited too long for a majority, and for all of them soon
+        after a step-down: only the next leader knows what became of them. Call it periodically."""
+        if not self.engine.quorum.leads and self.grace_until_ns < monotonic_ns():
+            with nogil:
+                quorum_settle(self.engine.quorum, 0, ALL, COMMIT_UNKNOWN)
+            self.settle(0, ALL, COMMIT_UNKNOWN)
+        elif self.expected and self.expected[0][1] < monotonic_ns():
             self.settle(0, self.expected[0][0], COMMIT_UNKNOWN)
 
     def settled(self):

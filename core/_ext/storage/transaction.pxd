@@ -20,6 +20,7 @@ cdef class TransactionCore:
     cdef ReadSet *reads              # what the commit validates
     cdef bint tracks_reads           # "serializable": every read is recorded; otherwise only those that ask for it
     cdef uint64_t snapshot_ts
+    cdef uint64_t term               # Quorum.term at its start: it is lost when that term ends. 0: there was none
     cdef uint64_t committed_ts       # 0 until committed
     cdef int state
     cdef Claims *claims              # at "read committed"; else NULL

@@ -12,6 +12,9 @@ committer wins), and write skew is possible. At "read committed" each statement 
 when it ends (`settle`); from then on, claims keep others from committing conflicting writes (claims.pxd).
 
 A transaction that only read needs no validation: it is serial at s.
+
+In a cluster a transaction belongs to the term in which it began, since the next leader knows nothing of its locks and
+claims. One that began on a follower can only read.
 """
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -70,6 +73,7 @@ cdef class TransactionCore:
 
     cdef int start(self, bint serializable, uint64_t as_of) except -1:
         cdef int status = self.engine.check_usable()
+        self.term = load_u64(&self.engine.quorum.term) if self.engine.quorum != NULL else 0
         if status == 0:
             status = self.engine.open_snapshot(as_of, &self.snapshot_ts)
         if status < 0:
@@ -101,6 +105,9 @@ cdef class TransactionCore:
             return raise_status(status)
         if self.state != TRANSACTION_OPEN:
             raise _closed_error()
+        status = self.engine.check_term(self.term) if self.term else 0
+        if status < 0:
+            return raise_status(status)
         return 0
 
     def check_open(self):
@@ -209,7 +216,9 @@ cdef class TransactionCore:
         if (write_set_mark(self.writes) == self.settled and not read_set_key_count(self.reads)
                 and not read_set_range_count(self.reads)):
             return 0
-        validation.since, validation.reads = self.snapshot_ts, self.reads
+        if self.engine.quorum != NULL and not self.term and write_set_count(self.writes) == 0:
+            return self.forget_reads()                      # a follower has nothing to claim
+        validation.since, validation.reads, validation.term = self.snapshot_ts, self.reads, self.term
         validation.written_keys, validation.own = True, self.claims
         with nogil:
             if write_set_is_spilled(self.writes, self.settled):
@@ -285,7 +294,7 @@ cdef class TransactionCore:
         if self.claims != NULL:
             return True
         validation.since, validation.reads, validation.own = self.snapshot_ts, self.reads, NULL
-        validation.written_keys = not self.tracks_reads
+        validation.written_keys, validation.term = not self.tracks_reads, self.term
         with nogil:
             status = check_spilled(self.engine, self.writes, 0, &validation)
         if status < 0 and status != CONFLICT:
@@ -304,11 +313,10 @@ cdef class TransactionCore:
         cdef Validation validation
         cdef const char *data
         cdef size_t size
-        validation.since, validation.reads, validation.own = self.snapshot_ts, self.reads, NULL
-        validation.written_keys = not self.tracks_reads
+        validation.since, validation.reads, validation.own = self.snapshot_ts, self.reads, self.claims
+        validation.written_keys, validation.term = not self.tracks_reads, self.term
         write_set_payload(self.writes, &data, &size)
-        return self.engine.commit(data, size, &validation if self.claims == NULL else NULL, may_wait,
-                                  &self.committed_ts, end_lsn)
+        return self.engine.commit(data, size, &validation, may_wait, &self.committed_ts, end_lsn)
 
     def begin_commit(self):
         """Commits a transaction that has writes, without waiting for the disk. Pass the result to finish_commits()

@@ -280,6 +280,8 @@ class FastChange(FastStatement):
         if not session.may_write or session.has_work_at_commit or (
                 session.settings.get("default_transaction_read_only") == "on"):
             return None
+        if session.advisory_holder.locks is not None:
+            session.advisory_holder.require_locks()
         if commits is not None:
             commits.begin()
         changes = session.lone_changes

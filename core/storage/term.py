@@ -1,0 +1,75 @@
+"""A term: the time in which one process is the only writer of a database, and all that it holds in memory meanwhile.
+
+    election --> Term --< row locks, turns of run(), advisory locks, blocks of sequences, waiting calls --> step-down
+
+The next leader knows nothing of these, and grants the same locks and numbers again. So none of them may outlive the
+term, not even if this node is elected again. A database that stands alone has one term for life; a follower has one
+that is over. The engine keeps its own count of terms, and so loses open transactions and their claims under its commit
+lock (_ext/storage/replication.pyx).
+"""
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from typing import Protocol, TypeVar, cast
+
+from phantomdb.core.errors import NotLeader
+from phantomdb.core.storage.locks import LockTable
+
+
+class Part(Protocol):
+    """Something that a leader holds."""
+
+    def close(self) -> None:
+        """The term is over: end all waits with NotLeader. It must not block."""
+
+
+P = TypeVar("P", bound=Part)
+
+
+class Term:
+    """Any thread may call any method. `first_ts`: all commits up to this timestamp are of earlier terms."""
+
+    def __init__(self, first_ts: int = 0) -> None:
+        self.first_ts = first_ts
+        self.is_over = False
+        self.locks = LockTable()
+        self._mutex = threading.Lock()                           # guards the fields below, and changes of `is_over`
+        self._parts: dict[Callable[[], Part], Part] = {}
+        self._watchers: dict[object, Callable[[], object]] = {}
+
+    def require(self) -> None:
+        """Raises NotLeader if the term is over."""
+        if self.is_over:
+            raise NotLeader
+
+    def part(self, kind: Callable[[], P]) -> P:
+        """The term's one object of this kind, created on first use. Raises NotLeader if the term is over."""
+        part = self._parts.get(kind)
+        if part is None:
+            with self._mutex:
+                self.require()
+                part = self._parts.setdefault(kind, kind())
+        return cast("P", part)
+
+    def watch(self, ended: Callable[[], object]) -> Callable[[], object]:
+        """Has `ended` called when the term ends, or at once if it is over; returns the function that cancels this.
+        Consensus calls `ended` in its own thread, so it must neither block nor raise."""
+        key = object()
+        with self._mutex:
+            if not (is_over := self.is_over):
+                self._watchers[key] = ended
+        if is_over:
+            ended()
+        return lambda: self._watchers.pop(key, None)
+
+    def end(self) -> None:
+        """Calling it again is harmless."""
+        with self._mutex:
+            self.is_over = True
+            watchers, self._watchers = self._watchers, {}
+            parts, self._parts = self._parts, {}
+        for ended in list(watchers.values()):
+            ended()
+        for part in (self.locks, *parts.values()):
+            part.close()
