@@ -12,6 +12,7 @@ from collections import Counter, deque
 from collections.abc import Callable
 
 from phantomdb.core.errors import NotLeader, RetryableConflict
+from phantomdb.core.stopping import waiting
 
 Key = tuple[str, tuple[int, ...]]                        # database, and one number or two: separate key spaces
 CHECK_S, LONGEST_CHECK_S = 0.1, 0.5                      # between checks whether a waiting statement must end
@@ -71,8 +72,9 @@ class AdvisoryLocks:
                         error.sqlstate = "40P01"
                         raise error
                     left_s = pause_s if end is None else min(pause_s, end - time.monotonic())
-                    if not self._waiting[holder][2].wait(left_s):
-                        pause_s = min(2 * pause_s, LONGEST_CHECK_S)
+                    with waiting():
+                        if not self._waiting[holder][2].wait(left_s):
+                            pause_s = min(2 * pause_s, LONGEST_CHECK_S)
                     check()
             finally:
                 self._waiting.pop(holder, None)
@@ -137,13 +139,13 @@ class AdvisoryLocks:
 
     def _is_deadlocked(self, holder: int) -> bool:
         seen: set[int] = set()
-        waiting = [holder]
-        while waiting:
-            waiter = waiting.pop()
+        pending = [holder]
+        while pending:
+            waiter = pending.pop()
             if waiter in self._waiting:
                 others = set(self._blockers(waiter, *self._waiting[waiter][:2])) - seen
                 if holder in others:
                     return True
                 seen |= others
-                waiting += others
+                pending += others
         return False

@@ -97,6 +97,7 @@ class SessionLocks:
         """Whether the lock was acquired. A transaction that has read nothing yet then sees what the previous holder has
         committed. LockNotAvailable: lock_timeout has expired. NotLeader: only a leader grants locks."""
         session, holder = self._session, self._session.advisory_holder
+        session.require(Role.WRITER, "take advisory locks")  # or a reader could hold up writers
         locks = holder.locks = self._rows.transaction.term.part(AdvisoryLocks)
         is_patient = session.settings.get("lock_timeout", "0") == "0"
         timeout_s = 0.0 if not waits else None if is_patient else session.lock_timeout_s

@@ -23,7 +23,7 @@ from collections import deque
 from typing import Protocol
 
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError, RetryableConflict, TransactionClosed
-from phantomdb.core.stopping import check, thread
+from phantomdb.core.stopping import check, thread, waiting
 
 KEY_TEXT_BYTES = 64
 CHECK_S = 0.1                                # interval at which a waiter checks whether it should stop
@@ -85,7 +85,8 @@ class LockTable:
                 self._held.setdefault(owner, []).append(lock)
             elif lock.owner is not owner:
                 self._break_deadlock(owner, lock)
-                self._wait(_Waiter(owner, lock, self._mutex), timeout_s)
+                with waiting():
+                    self._wait(_Waiter(owner, lock, self._mutex), timeout_s)
 
     def wait_for(self, owner: LockOwner, key: bytes, timeout_s: float) -> None:
         """Like acquire(), but releases the key at once. `owner`, which must not hold `key`, only waits its turn."""

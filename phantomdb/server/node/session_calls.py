@@ -70,7 +70,7 @@ class SessionCalls(FileCalls):
         self._inner.within = self._interruption              # while it waits for its turn
         transaction.use(self._inner)
         self.transaction = transaction
-        if turn is not None:
+        if turn is not None and session.may_write:           # a reader meets no conflict, and may take no lock
             try:
                 transaction.sql("SELECT pg_advisory_xact_lock(?)", [turn])
             except BaseException:
