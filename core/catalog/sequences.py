@@ -59,6 +59,7 @@ class SequenceStore:
 
     def __init__(self, store: LocalStore) -> None:
         self._store = store
+        self._counters = partial(_Counters)                      # makes this object's part of a term
         self._taken = threading.local()                          # see note()
 
     def next(self, sequence: Sequence) -> int:
@@ -86,7 +87,7 @@ class SequenceStore:
 
     def next_row_ids(self, table: int, count: int = 1) -> range:
         """`count` consecutive ids for rows of a table without a primary key."""
-        counter = self._store.term.part(_Counters).get(table) or self._counter(Sequence(table, 0, "row ids"))
+        counter = self._store.term.part(self._counters).get(table) or self._counter(Sequence(table, 0, "row ids"))
         return self._take(counter.sequence, count, ROW_ID_BLOCK)
 
     def new_id(self) -> int:
@@ -124,7 +125,7 @@ class SequenceStore:
         cluster does not call it: it may no longer lead, or might wait for nodes that are already closed."""
         if self._store.replica is not None:
             return
-        for counter in list(self._store.term.part(_Counters).values()):
+        for counter in list(self._store.term.part(self._counters).values()):
             with counter.lock:
                 if counter.left:
                     self._run(partial(_return, counter))
@@ -134,7 +135,7 @@ class SequenceStore:
 
     def _counter(self, sequence: Sequence) -> _Counter:
         """Raises NotLeader on a follower."""
-        counters = self._store.term.part(_Counters)
+        counters = self._store.term.part(self._counters)
         return counters.get(sequence.id) or counters.setdefault(sequence.id, _Counter(sequence))
 
     def _take(self, sequence: Sequence, count: int, block: int) -> range:
