@@ -85,7 +85,7 @@ class OutgoingCheckpoints:
         assert start is not None
         section = (section_of(start.mark_index, start.mark, start.index) if start.mark_index
                    else Section(0, 0, Members(), start.index))
-        names = sorted(self._files.list_dir(self._folder))
+        names = sorted(filter(_belongs, self._files.list_dir(self._folder)))     # the tables have the options, too
         return Checkpoint(os.urandom(16).hex(), section, tuple(
             File(name, self._files.size(os.path.join(self._folder, name))) for name in names))
 

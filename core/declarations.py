@@ -22,6 +22,13 @@ def number(default: float | None, low: float, high: float, unit: str, meaning: s
         "kind": type(low), "low": low, "high": high, "unit": unit, "meaning": meaning})
 
 
+def unnamed(declared: Any, source: str) -> Any:
+    """An option whose default depends on `source`. The declared default gets a class of its own, so that is_named() can
+    tell it from the same value that somebody has named."""
+    default = type("Unnamed", (type(declared.default),), {})(declared.default)
+    return field(default=default, metadata={**declared.metadata, "source": source})
+
+
 def choice(default: str, choices: tuple[str, ...], meaning: str) -> Any:
     return field(default=default, metadata={"kind": str, "choices": choices, "unit": "", "meaning": meaning})
 
@@ -56,12 +63,18 @@ class Declared:
         for item in fields(self):
             _check(item, getattr(self, item.name))
 
+    def is_named(self, name: str) -> bool:
+        """For options that are declared by unnamed(): whether this one was given."""
+        return getattr(self, name) is not self.__dataclass_fields__[name].default
+
     @classmethod
     def table(cls) -> str:
         """All options as a Markdown table."""
         lines = ["| option | default | allowed | unit | meaning |", "|---|---|---|---|---|"]
         for item in fields(cls):
-            default = f"{item.default:,}" if type(item.default) is int else str(item.default)
+            default = f"{item.default:,}" if item.metadata["kind"] is int and item.default else str(item.default)
+            if "source" in item.metadata:
+                default += f", or {item.metadata['source']}"
             if item.metadata["kind"] is tuple:
                 default = ""
             lines.append(f"| `{item.name}` | {default} | {_allowed(item)} | {item.metadata['unit']} "

@@ -10,6 +10,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.database import Database
 from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, SnapshotTooOld, StorageError
 from phantomdb.core.options import Options
+from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.file_names import CURRENT, is_ours
 from phantomdb.core.storage.timestamps import moment_of, timestamp_of
 
@@ -38,12 +39,14 @@ def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -
     files = source.store.file_system
     if files.exists(target) and files.list_dir(target):
         raise FileAlreadyExists("a new or empty folder is needed", path=target)
-    restored = Database(target, Options(partitions=source.options.partitions, file_system=source.options.file_system))
+    restored = Database(target, Options.of({**source.store.stored.known, "partitions": source.options.partitions,
+                                            "file_system": source.options.file_system}))
     try:
         try:
             with everything_at(source.store, moment) as kinds:
                 for prefix, snapshot in kinds:
-                    restored.store.ingest(prefix, snapshot.scan())
+                    if prefix != stored_options.PREFIX:          # a cluster's; the new database has its own
+                        restored.store.ingest(prefix, snapshot.scan())
         except SnapshotTooOld:
             oldest = moment_of(source.stats()["oldest_readable_ts"])
             raise SnapshotTooOld(f"the oldest moment that is kept there is {oldest:%Y-%m-%d %H:%M:%S} UTC; a larger "

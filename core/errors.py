@@ -104,7 +104,7 @@ class DatabaseLocked(PhantomError):
 
 class SnapshotTooOld(PhantomError):
     code = "snapshot_too_old"
-    advice = "older than the retention window; open with a larger retention_s= to read further back"
+    advice = "older than the retention window; a larger retention_s= keeps more from then on"
 
 
 class ClockWasAhead(PhantomError):

@@ -16,6 +16,7 @@ import weakref
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core import machine
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument, StorageError, note_exit
@@ -41,7 +42,7 @@ class Instance:
     in reference cycles, and would keep the database open until the garbage collector runs."""
 
     def __init__(self, path: str | os.PathLike[str], options: Options) -> None:
-        self.requested_options = replace(options, create=True)
+        self._requested_options = options
         if str(path).startswith(MEMORY) and options.file_system is None:
             from phantomdb.core.storage.memory_disk import MemoryFileSystem
             path, options = f"/{path}", replace(options, file_system=MemoryFileSystem(can_crash=False))
@@ -58,6 +59,13 @@ class Instance:
     @property
     def is_usable(self) -> bool:
         return not self.store.is_closed and not self.store.engine.in_child
+
+    def has_options(self, options: Options) -> bool:
+        """Whether opening with these would give what is open."""
+        stored, memory_bytes = self.store.stored.known, machine.memory_bytes()
+        own, other = (replace(one, create=True).resolved(stored, memory_bytes)
+                      for one in (self._requested_options, options))
+        return own == other
 
     def is_at(self, path: str | os.PathLike[str]) -> bool:
         """Whether `path` is still the folder that was opened: users delete a folder, or replace it with a copy."""
@@ -180,7 +188,7 @@ def use(path: str | os.PathLike[str], options: Options | None) -> Use:
             instance.abandon()                                   # it would write into what is there now
         if instance is None or not instance.is_usable:
             instance = slot.instance = Instance(path, options or Options())
-        elif options is not None and replace(options, create=True) != instance.requested_options:
+        elif options is not None and not instance.has_options(options):
             raise InvalidArgument(f"{os.fspath(path)} is open in this process with other options; close it first, or "
                                   "pass no options")
         return Use(instance, slot)

@@ -13,8 +13,17 @@ Made by `python docs/make_options.py`; `tests/unit/test_docs.py` fails when it i
 
 ## A database
 
-Keyword arguments of `phantomdb.open`, and options of `phantomdb serve`. Only `partitions` is fixed when a database is
-made; the others may differ at each opening. [operations.md](operations.md) says when to change which.
+Keyword arguments of `phantomdb.open`, and options of `phantomdb serve`. [operations.md](operations.md) says when to
+change which.
+
+- `partitions` is fixed when a database is made.
+- Options whose default is "as stored" belong to the data. Whoever names one changes it for good: later programs,
+  commands, backups and all nodes of a cluster have that value, until somebody names another. Opening with `read_only`
+  stores nothing. `phantomdb stats` shows them. On a running node, `level_count` and the options of value files take
+  effect at its next start.
+- Budgets whose default is "less with little memory" together take at most half of the memory of the machine, or of the
+  container. Queries use as many threads as the container has processors.
+- The others hold for one opening.
 
 {Options.table()}
 ## The server

@@ -5,10 +5,12 @@ subscriptions, columns in memory, DuckDB.
 """
 from __future__ import annotations
 
+import contextlib
 import threading
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
+from phantomdb.core import machine
 from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.query.errors import UndefinedTable
@@ -123,10 +125,12 @@ class QueryEngine:
                 from phantomdb.core.query.vector.executor import VectorExecutor
                 from phantomdb.core.temporary import TemporaryFolder
                 options = self.store.options
-                self._temporary = TemporaryFolder(options.temporary_folder)
+                with contextlib.suppress(OSError):           # then only statements that must spill fail
+                    self._temporary = TemporaryFolder(options.temporary_folder)
                 self._vector = VectorExecutor(
-                    memory_limit_bytes=options.query_memory_bytes, temporary_folder=self._temporary.name,
-                    temporary_bytes=options.query_temporary_bytes)
+                    memory_limit_bytes=options.query_memory_bytes, temporary_bytes=options.query_temporary_bytes,
+                    temporary_folder=None if self._temporary is None else self._temporary.name,
+                    thread_count=machine.processor_count())
             return self._vector
 
     def table_ids(self, names: Iterable[str]) -> list[int]:

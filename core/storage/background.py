@@ -30,6 +30,7 @@ from phantomdb.core.storage.tree import TableMeta, table_meta
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.compaction import CompactionResult
     from phantomdb.core._ext.storage.memtable import MemtableHandle
+    from phantomdb.core.options import Options
     from phantomdb.core.storage.store_files import StoreFiles
 
 RETRY_S = 0.25                       # between attempts of failed work
@@ -52,7 +53,7 @@ class Background:
     """The threads of one store, and their work. close() and compact() also run that work themselves."""
 
     def __init__(self, store: StoreFiles) -> None:
-        self.store, self.engine, self.control, self.options = store, store.engine, store.control, store.options
+        self.store, self.engine, self.control = store, store.engine, store.control
         self._is_stopped = False                                 # writers wait for compactions
         self._errors: dict[str, Exception] = {}                  # of failed work that will be retried, by kind
         self.flushed_bytes = self.compacted_bytes = self.flush_count = self.compaction_count = 0
@@ -71,6 +72,11 @@ class Background:
         for thread in self._threads:
             thread.start()
         self.control.wake_workers(FLUSH | COMPACT | LOG)
+
+    @property
+    def options(self) -> Options:
+        """Those of a node change while it runs."""
+        return self.store.options
 
     def _thread(self, name: str, target: Callable[[], None]) -> threading.Thread:
         return threading.Thread(target=target, name=f"phantomdb-{name}", daemon=True)

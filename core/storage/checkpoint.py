@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.storage.files import CREATE, READ, FileSystem, PosixFileSystem
 from phantomdb.core.errors import FileAlreadyExists, StorageError
+from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.file_names import CURRENT, is_ours, table_name, values_name
 from phantomdb.core.storage.manifest import Manifest, format_of, write_format
 
@@ -52,6 +53,9 @@ def checkpoint(store: LocalStore, path: str | os.PathLike[str], since: str | os.
                 if store.replica is not None:
                     from phantomdb.core.storage.replication import copied
                     tree = copied(store, tree)
+                    store.follow_options()
+            if store.stored.version:
+                stored_options.write(files, target, store.stored)
             write_format(files, target, format_of(tree))
             Manifest.begin(files, target, replace(tree, first_log_segment=0, value_files=alive)).close()
         except BaseException:

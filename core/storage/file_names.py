@@ -1,6 +1,7 @@
 """Names of a database's files. Other files in its folder belong to others: they are neither read nor removed.
 
     FORMAT   CURRENT   MANIFEST-000007   LOCK      000000000042.table   000000000043.values   000000000044.log
+    OPTIONS            only if somebody has named an option that belongs to the data
     073105582047.run   writes of an open transaction that exceed its memory; any number of these
 
 Numbers have 12 digits and begin with 0, since no counter here comes near a hundred thousand million. So a file that
@@ -12,14 +13,14 @@ import re
 from collections.abc import Iterable
 from typing import NamedTuple
 
-FORMAT, CURRENT, LOCK = "FORMAT", "CURRENT", "LOCK"
+FORMAT, CURRENT, LOCK, OPTIONS = "FORMAT", "CURRENT", "LOCK", "OPTIONS"
 # Used by nodes of a cluster: copies that come and go, and the progress of replacing the database by one.
 NODE = "NODE"                                          # written by cluster/identity.py
 ARRIVING, LEAVING, REPLACE = "arriving", "leaving", "REPLACE"
 MANIFEST_NAME = re.compile(r"MANIFEST-(\d{6,12})", re.ASCII)
 _NUMBERED = re.compile(r"(0\d{11})\.(table|values|log|run)", re.ASCII)
 # Files being written, before FileSystem.write_file_atomically renames them.
-_ON_THE_WAY = {f"{name}.tmp" for name in (FORMAT, CURRENT, REPLACE)}
+_ON_THE_WAY = {f"{name}.tmp" for name in (FORMAT, CURRENT, OPTIONS, REPLACE)}
 
 
 class Numbered(NamedTuple):
@@ -62,5 +63,5 @@ def is_unfinished(name: str) -> bool:
 
 
 def is_ours(name: str) -> bool:
-    return (name in (FORMAT, CURRENT, LOCK) or is_unfinished(name) or numbered(name) is not None
+    return (name in (FORMAT, CURRENT, LOCK, OPTIONS) or is_unfinished(name) or numbered(name) is not None
             or MANIFEST_NAME.fullmatch(name) is not None)

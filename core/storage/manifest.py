@@ -344,14 +344,8 @@ def _locate(file_system: FileSystem, directory: str) -> str:
     return name
 
 
-def _reshape(tree: Tree, options: Options) -> Tree:
-    """The tree with the number of levels in the options."""
-    deepest = max((table.level for table in tree.tables()), default=0)
-    if deepest >= options.level_count:
-        raise InvalidArgument(f"level_count must be at least {deepest + 1} for this database, "
-                              f"not {options.level_count}")
-    return replace(tree, partitions=tuple((*levels, *((),) * options.level_count)[:options.level_count]
-                                          for levels in tree.partitions))
+def _levels_in_use(tree: Tree) -> int:
+    return 1 + max((table.level for table in tree.tables()), default=0)
 
 
 def _snapshot_head(content: Any) -> tuple[str, int, int]:
@@ -460,9 +454,11 @@ class Manifest:
             if options.partitions not in (None, manifest.partitions):
                 raise InvalidArgument(f"the database was created with partitions={manifest.partitions}, "
                                       f"not {options.partitions}")
+            if options.is_named("level_count") and options.level_count < _levels_in_use(manifest.tree):
+                raise InvalidArgument(f"level_count must be at least {_levels_in_use(manifest.tree)} for this "
+                                      f"database, not {options.level_count}")
             numbers = all_numbered(file_system.list_dir(directory), "table", "values")
-            tree = manifest.tree.apply(Edit(next_file_number=max(numbers, default=0) + 1))
-            manifest.tree = _reshape(tree, options)
+            manifest.tree = manifest.tree.apply(Edit(next_file_number=max(numbers, default=0) + 1))
         except BaseException:
             file.close()
             raise
@@ -528,6 +524,14 @@ class Manifest:
         """After opening: whether a damaged last record was ignored as the torn write of an edit that never took
         effect."""
         return self._must_roll
+
+    def set_level_count(self, count: int) -> None:
+        """Gives the tree that many levels, or as many as it uses. Only a snapshot says how many there are, so a new
+        manifest begins before an edit can name a new level."""
+        count = max(count, _levels_in_use(self.tree))
+        if count != len(self.tree.partitions[0]):
+            self._begin(replace(self.tree, partitions=tuple((*levels, *((),) * count)[:count]
+                                                            for levels in self.tree.partitions)))
 
     def leave(self) -> None:
         """Ends replication: the database forgets that it was one of several copies."""

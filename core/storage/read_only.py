@@ -48,7 +48,7 @@ class ReadOnlyStore(LocalStore):
                     os.symlink(source, target)
                 elif name != LOCK:
                     shutil.copyfile(source, target)
-            super().__init__(data, replace(options, create=False))
+            super().__init__(data, replace(options, create=False, read_only=True))
         except BaseException:
             self._let_go()
             raise

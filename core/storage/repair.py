@@ -32,9 +32,10 @@ from phantomdb.core._ext.storage.table_writer import write_table
 from phantomdb.core._ext.storage.value_file import ValueFile, unpack_pointer, value_file_header
 from phantomdb.core.errors import CorruptionError, NewerFormat, PhantomError, StorageError
 from phantomdb.core.options import Options
+from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.checkpoint import copy_file, link_or_copy
-from phantomdb.core.storage.file_names import (CURRENT, FORMAT, LOCK, MANIFEST_NAME, all_numbered, is_ours, log_name,
-                                       table_name, values_name)
+from phantomdb.core.storage.file_names import (CURRENT, FORMAT, LOCK, MANIFEST_NAME, OPTIONS, all_numbered, is_ours,
+                                               log_name, table_name, values_name)
 from phantomdb.core.storage.manifest import Manifest, check_format, salvage_records, write_format
 from phantomdb.core.storage.salvage import DamagedTable, Entry, FileReport, Loss, RepairReport, Tombstone
 from phantomdb.core.storage.tree import Edit, TableMeta, Tree, ValueFileMeta, table_meta, table_properties
@@ -118,6 +119,7 @@ class _Repair:
 
     def run(self) -> RepairReport:
         has_format = self._has_format()
+        self._check_options()
         manifest, salvaged = self._find_manifest()
         self.next_number = max(self.next_number, salvaged.next_file_number if manifest is None
                                else manifest.tree.next_file_number)
@@ -147,6 +149,13 @@ class _Repair:
         except (CorruptionError, StorageError) as error:
             self.damaged(FORMAT, str(error))
             return False
+
+    def _check_options(self) -> None:
+        try:
+            stored_options.read(self.files, self.directory)
+        except (CorruptionError, StorageError) as error:
+            self.damaged(OPTIONS, str(error))
+            self.report.notes.append("The stored options are lost: name retention_s and the like when you open it.")
 
     def _find_manifest(self) -> tuple[Manifest | None, _SalvagedManifest]:
         """The current manifest if it can be read, or else what can be salvaged from all manifests."""

@@ -25,7 +25,7 @@ def replace_database(files: FileSystem, directory: str, options: Options, node_s
     arriving = os.path.join(directory, ARRIVING)
     lock = files.lock(os.path.join(directory, LOCK))
     try:
-        manifest, _ = Manifest.open(files, arriving, options)
+        manifest, _ = Manifest.open(files, arriving, Options(partitions=options.partitions))
         try:
             manifest.append(Edit(node_state=node_state))
             manifest.seal()

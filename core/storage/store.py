@@ -7,15 +7,21 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import time
 import weakref
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.storage import picker
+from phantomdb.core import machine
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core.storage import picker, stored_options
 from phantomdb.core.storage.background import Background
 from phantomdb.core.errors import (ClockWasAhead, PhantomError)
-from phantomdb.core.options import Options
+from phantomdb.core.options import STORED, Options, StoredValue
+from phantomdb.core.storage.file_names import OPTIONS
+from phantomdb.core.storage.stored_options import StoredOptions
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.storage.store_files import StoreFiles
 from phantomdb.core.storage.tree import Tree
@@ -36,8 +42,16 @@ class LocalStore(StoreFiles):
     """An open database."""
 
     def _open(self, options: Options) -> None:
-        super()._open(options)
+        self.stored = stored_options.read(self.file_system, self.directory)
+        named = options.to_store
+        resolved = options.resolved(self.stored.known, machine.memory_bytes())
+        if options.temporary_folder is None and options.file_system is None and not os.access(
+                os.environ.get("TMPDIR") or "/tmp", os.W_OK):    # as in a container whose root is read-only
+            resolved = replace(resolved, temporary_folder=self.home)
+        # The manifest refuses too few levels only to whoever names them.
+        super()._open(replace(resolved, level_count=options.level_count))
         self.engine.installer = weakref.WeakMethod(self._install)
+        self._take_options(named, is_of_cluster=options.replicated or self.tree.log_start is not None)
         if options.replicated:
             from phantomdb.core.storage.replication import replicate
             self.replica = replicate(self)
@@ -48,6 +62,45 @@ class LocalStore(StoreFiles):
         self.background = Background(self)
         opened_ts = commit_clock_ts()                            # earlier moments match commit timestamps
         self._certain_ts = opened_ts if self.engine.visible_timestamp <= opened_ts + _SECOND else 0
+
+    # ---------------------------------------------------------------- options that are stored with the data
+
+    def _take_options(self, named: Mapping[str, StoredValue], *, is_of_cluster: bool) -> None:
+        """Stores the options that the program has named. On a node they hold only where its cluster has no others,
+        until the leader has stored them for all."""
+        if is_of_cluster:
+            self.follow_options()
+        if not self.options.replicated and not self.options.read_only:
+            self._store_options(self.stored.changed(named))
+        values = {**named, **self.stored.known} if self.options.replicated else {**self.stored.known, **named}
+        self.manifest.set_level_count(int(values.get("level_count", len(self.tree.partitions[0]))))
+        self.options = replace(self.options, **{**values, "level_count": len(self.tree.partitions[0])})
+
+    def _store_options(self, stored: StoredOptions) -> None:
+        with self.mutex:
+            if stored.version > self.stored.version:
+                stored_options.write(self.file_system, self.directory, stored)
+                self.stored, self.options = stored, replace(self.options, **stored.known)
+
+    def follow_options(self) -> None:
+        """Takes the options of the cluster, if they are newer than the stored ones."""
+        with KeySpace(self.engine, stored_options.PREFIX).snapshot_at(self.engine.visible_timestamp) as snapshot:
+            data = snapshot.get(stored_options.KEY)
+        if data is not None:
+            self._store_options(stored_options.decode(data, self.path(OPTIONS)))
+
+    def share_options(self, named: Mapping[str, StoredValue]) -> None:
+        """Commits the stored options with these changes, for all nodes. One thread at a time may call it. Raises
+        NotLeader."""
+        keys = KeySpace(self.engine, stored_options.PREFIX)
+        data = keys.get(stored_options.KEY)
+        shared = stored_options.NONE if data is None else stored_options.decode(data, self.path(OPTIONS))
+        changed = max(shared, self.stored, key=lambda stored: stored.version).changed(named)
+        if changed != shared:
+            keys.put(stored_options.KEY, stored_options.encode(changed))
+        self._store_options(changed)
+
+    # ---------------------------------------------------------------- the tree
 
     @contextlib.contextmanager
     def pinned(self, *, flushed: bool = False) -> Iterator[Tree]:
@@ -125,7 +178,7 @@ class LocalStore(StoreFiles):
                                    for levels_ in tree.partitions),
             space_amplification=table_bytes / bottom if bottom else 1.0,
             pending_compaction_bytes=sum(picker.pending_bytes(levels_, self.options) for levels_ in tree.partitions),
-            newest_ts=self.engine.visible_timestamp)
+            newest_ts=self.engine.visible_timestamp, options={name: getattr(self.options, name) for name in STORED})
         return result
 
     # ---------------------------------------------------------------- the end

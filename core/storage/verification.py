@@ -29,7 +29,9 @@ from phantomdb.core._ext.storage.log_salvage import check_records, replay_log
 from phantomdb.core._ext.storage.table_file import TableFile
 from phantomdb.core._ext.storage.value_file import ValueFile, unpack_pointer
 from phantomdb.core.errors import CorruptionError, FileMissing, NewerFormat, PhantomError, StorageError
-from phantomdb.core.storage.file_names import CURRENT, FORMAT, LOCK, all_numbered, log_name, table_name, values_name
+from phantomdb.core.storage import stored_options
+from phantomdb.core.storage.file_names import (CURRENT, FORMAT, LOCK, OPTIONS, all_numbered, log_name, table_name,
+                                               values_name)
 from phantomdb.core.storage.manifest import Manifest, check_format, database_exists, holds_files
 from phantomdb.core.storage.tree import TableMeta, Tree
 
@@ -215,9 +217,11 @@ class Verification:
             self.check_table(table)
 
     def check_names(self) -> Manifest | None:
-        """Checks FORMAT, CURRENT and the manifest; None if the tree cannot be determined."""
+        """Checks FORMAT, OPTIONS, CURRENT and the manifest; None if the tree cannot be determined."""
         manifest: list[Manifest] = []
         self.guarded(FORMAT, lambda: check_format(self.files, self.directory))
+        if self.files.exists(os.path.join(self.directory, OPTIONS)):
+            self.guarded(OPTIONS, lambda: stored_options.read(self.files, self.directory))
         if self.guarded(CURRENT, lambda: manifest.append(Manifest.read(self.files, self.directory))) is None:
             self.done(manifest[0].name)
             return manifest[0]

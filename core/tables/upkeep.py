@@ -14,7 +14,9 @@ In a cluster only the leader does this work. Its server calls resume() after eac
 """
 from __future__ import annotations
 
+import math
 import threading
+import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -32,6 +34,7 @@ from phantomdb.core.tables.work import build_index, run_step, unfinished_builds
 if TYPE_CHECKING:
     from phantomdb.core.tables.rows import TableStore
 
+OPTIONS_CHECK_S = 10.0                   # a cluster may change sweep_interval_s while the thread waits
 RETRY_S = 1.0                        # after a failure
 
 
@@ -45,7 +48,6 @@ class Upkeep:
 
     def __init__(self, tables: TableStore) -> None:
         self._tables = tables
-        self._interval_s = tables.store.options.sweep_interval_s
         self._condition = threading.Condition()                  # guards the fields below
         self._is_stopped = False
         self._waiting: list[BuildIndex] = []
@@ -55,7 +57,7 @@ class Upkeep:
         self._running: dict[BuildIndex, int] = {}                # rows added so far, by build
         self._errors: dict[str, str] = {}                        # by the work that failed and is not yet done
         self._swept = Swept()
-        self._is_sweep_due = bool(self._interval_s)
+        self._is_sweep_due = bool(tables.store.options.sweep_interval_s)
         self._thread = threading.Thread(target=self._loop, name="phantomdb-upkeep", daemon=True)
         self._thread.start()
 
@@ -129,9 +131,11 @@ class Upkeep:
     def _wait(self) -> bool:
         """Waits until there is work; False: the thread should end. A sweep is due whenever the interval has passed."""
         with self._condition:
-            is_asked = self._condition.wait_for(
-                lambda: self._is_stopped or self._left or self._waiting or self._is_sweep_due, self._interval_s or None)
-            self._is_sweep_due = self._is_sweep_due or not is_asked
+            began = time.monotonic()
+            while not (self._is_stopped or self._left or self._waiting or self._is_sweep_due):
+                left_s = (self._tables.store.options.sweep_interval_s or math.inf) - (time.monotonic() - began)
+                self._is_sweep_due = left_s <= 0
+                self._condition.wait(min(max(left_s, 0), OPTIONS_CHECK_S))
             return not self._is_stopped
 
     def _check(self) -> None:

@@ -64,18 +64,23 @@ def with_options(brief: Collection[str] = (), **declared: type[Declared]) -> Cal
 
 
 def _value(item: dataclasses.Field[Any], value: Any) -> Any:
+    if value is None and "source" in item.metadata:          # it was not named
+        return item.default
     return tuple(value or ()) if item.metadata["kind"] is tuple else value
 
 
 def _parameter(item: dataclasses.Field[Any], panel: str, is_hidden: bool) -> inspect.Parameter:
     metadata, kind = item.metadata, item.metadata["kind"]
     meaning = metadata["meaning"]
+    default = item.default
+    shown: bool | str = default not in (None, ())
+    if "source" in metadata:
+        default, shown = None, f"{item.default}, or {metadata['source']}"
     option = typer.Option(
         help=f"{meaning[:1].upper()}{meaning[1:]}.", metavar=metadata["unit"].upper() or None, min=metadata.get("low"),
-        max=metadata.get("high"), show_default=item.default not in (None, ()), rich_help_panel=panel,
-        hidden=is_hidden)
+        max=metadata.get("high"), show_default=shown, rich_help_panel=panel, hidden=is_hidden)
     if kind is tuple:
         return inspect.Parameter(item.name, inspect.Parameter.KEYWORD_ONLY, default=None,
                                  annotation=Annotated[list[str] | None, option])
-    return inspect.Parameter(item.name, inspect.Parameter.KEYWORD_ONLY, default=item.default,
-                             annotation=Annotated[kind if item.default is not None else kind | None, option])
+    return inspect.Parameter(item.name, inspect.Parameter.KEYWORD_ONLY, default=default,
+                             annotation=Annotated[kind if default is not None else kind | None, option])

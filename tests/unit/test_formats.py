@@ -274,7 +274,14 @@ def test_marker_and_lock(folder: Path) -> None:
     assert (folder / "FORMAT").read_bytes().split(b"\n")[0] == b"1"
     assert (folder / "LOCK").read_bytes().strip().isdigit()
     kinds = {path.suffix or path.name.split("-")[0] for path in folder.iterdir()}
-    assert kinds == {"FORMAT", "CURRENT", "LOCK", "MANIFEST", ".log", ".table", ".values"}
+    assert kinds == {"FORMAT", "CURRENT", "LOCK", "MANIFEST", "OPTIONS", ".log", ".table", ".values"}
+
+
+def test_stored_options(folder: Path) -> None:
+    line, check, end = (folder / "OPTIONS").read_bytes().split(b"\n")
+    assert (check, end) == (b"%08x" % crc32c(line), b"")
+    assert json.loads(line)["version"] == 1
+    assert "value_threshold_bytes" in json.loads(line)["options"]
 
 
 def test_the_page_names_every_field_of_the_manifest() -> None:

@@ -204,9 +204,11 @@ def test_level_count_may_change_as_long_as_no_level_in_use_goes() -> None:
     manifest = create(files)
     manifest.append(Edit(added=(table(1), table(2, level=4))))
     manifest.close()
-    assert [len(level) for level in reopened(files, replace(OPTIONS, level_count=9)).partitions[0]] == [
-        1, 0, 0, 0, 1, 0, 0, 0, 0]
-    assert [len(level) for level in reopened(files, replace(OPTIONS, level_count=5)).partitions[0]] == [1, 0, 0, 0, 1]
+    for count, sizes in ((9, [1, 0, 0, 0, 1, 0, 0, 0, 0]), (5, [1, 0, 0, 0, 1]), (2, [1, 0, 0, 0, 1])):
+        manifest, _ = Manifest.open(files, FOLDER, OPTIONS)
+        manifest.set_level_count(count)
+        manifest.close()
+        assert [len(level) for level in reopened(files).partitions[0]] == sizes
     with pytest.raises(InvalidArgument, match="level_count must be at least 5"):
         reopened(files, replace(OPTIONS, level_count=4))
 

@@ -424,7 +424,6 @@ def test_never(opened: Any) -> None:
     db = opened(sweep_interval_s=0)
     upkeep_of = db.queries.upkeep
     assert not upkeep_of._is_sweep_due
-    assert upkeep_of._interval_s == 0
     db.close()
     assert not upkeep_of._thread.is_alive()
 

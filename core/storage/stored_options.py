@@ -1,0 +1,71 @@
+"""The options that belong to the data, such as retention_s. Whoever names one changes it; all others get it.
+
+    OPTIONS      {"version":3,"options":{"retention_s":86400}}, and in a second line the crc of the first
+
+A cluster has the same bytes under a key, too, so that they reach every node by the log. A node takes them into its file
+when their version is higher than the file's: right after a start, the key that it can read may be an older one.
+"""
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, NamedTuple
+
+from phantomdb.core._ext.storage.hashing import crc32c_of
+from phantomdb.core.errors import CorruptionError, InvalidArgument
+from phantomdb.core.options import STORED, Options, StoredValue
+from phantomdb.core.storage.file_names import OPTIONS
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.files import FileSystem
+
+PREFIX, KEY = 0x6F, b"options"           # b"o"
+
+
+class StoredOptions(NamedTuple):
+    """`values` has only what somebody has named. Names that a later release has added are kept, and not used."""
+
+    version: int
+    values: Mapping[str, StoredValue]
+
+    @property
+    def known(self) -> dict[str, StoredValue]:
+        return {name: value for name, value in self.values.items() if name in STORED}
+
+    def changed(self, named: Mapping[str, StoredValue]) -> StoredOptions:
+        """The next version; this one, if it has these values already."""
+        values = {**self.values, **named}
+        return self if values == self.values else StoredOptions(self.version + 1, values)
+
+
+NONE = StoredOptions(0, {})
+
+
+def encode(stored: StoredOptions) -> bytes:
+    line = json.dumps({"version": stored.version, "options": stored.values}, separators=(",", ":")).encode()
+    return b"%s\n%08x\n" % (line, crc32c_of(line))
+
+
+def decode(data: bytes, path: str) -> StoredOptions:
+    """Raises CorruptionError."""
+    line, _, rest = data.partition(b"\n")
+    try:
+        content = json.loads(line)
+        stored = StoredOptions(content["version"], dict(content["options"]))
+        Options.of(stored.known)
+        if rest == b"%08x\n" % crc32c_of(line) and type(stored.version) is int:
+            return stored
+    except (ValueError, TypeError, KeyError, RecursionError, InvalidArgument):
+        pass
+    raise CorruptionError("the stored options are damaged; remove the file, and name them again at the next opening",
+                          path=path, offset=0)
+
+
+def read(files: FileSystem, directory: str) -> StoredOptions:
+    path = os.path.join(directory, OPTIONS)
+    return decode(files.read_file(path), path) if files.exists(path) else NONE
+
+
+def write(files: FileSystem, directory: str, stored: StoredOptions) -> None:
+    files.write_file_atomically(os.path.join(directory, OPTIONS), encode(stored))
