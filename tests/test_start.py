@@ -19,7 +19,7 @@ OPENING = {
         storage transactions""",
     "core._ext": "dataclass storage",
     "core._ext.storage": """
-        block bridge cache census claims compaction compression constants control engine files frames gaps guard
+        block bridge cache census claims compaction compression constants control engine files folders frames gaps guard
         handover hashing keys keyspace log log_cut log_reader log_recovery log_segments memtable memtable_sort merge
         own_rows quorum read_cursor read_set replay retention runs scan spilled status table table_cursor table_reader
         table_writer transaction values view write_set""",
