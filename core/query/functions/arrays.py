@@ -20,6 +20,7 @@ from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.registry import DuckForm, Like, resolve
 from phantomdb.core.query.values.casts import writer
 from phantomdb.core.query.values.ordering import sort_key
+from phantomdb.core.query.values.lengths import joined
 from phantomdb.core.values import BOOL, INT, TEXT, Kind, Type, array
 
 TEXTS = array(TEXT)
@@ -397,7 +398,7 @@ def _to_text(types: Sequence[Type], items: list[Any] | None, separator: str | No
     element = base_type(types[0])
     write = _write_bool if element.kind is Kind.BOOL else writer(element)
     texts = (null_text if item is None else write(item) for item in flat(items, types[0]))
-    return separator.join(text for text in texts if text is not None)
+    return joined((text for text in texts if text is not None), separator)
 
 
 def split(text: str | None, separator: str | None, null_text: str | None = None) -> list[str | None] | None:

@@ -10,6 +10,7 @@ from phantomdb.core.query.errors import InvalidParameterValue
 from phantomdb.core.query.functions.forms import ASCII, fast
 from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.pattern_syntax import like_pattern, regular_expression, similar_pattern
+from phantomdb.core.query.values.lengths import limited
 from phantomdb.core.values import BOOL, INT, TEXT, Type, array
 
 if TYPE_CHECKING:
@@ -207,9 +208,10 @@ def _regexp_replace(text: str, pattern: str, replacement: str, flags: str = "") 
 
 def _replaced(text: str, matches: Sequence[Match], fill: Callable[[Match], str]) -> str:
     pieces: list[str] = []
-    last = 0
+    last = length = 0
     for match in matches:
         pieces += text[last:match.start()], fill(match)
+        length = limited(length + len(pieces[-2]) + len(pieces[-1]))
         last = match.end()
     return "".join((*pieces, text[last:]))
 

@@ -10,6 +10,7 @@ from phantomdb.core.query.errors import InvalidParameterValue, NullValueNotAllow
 from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.registry import Like
 from phantomdb.core.query.values import casts
+from phantomdb.core.query.values.lengths import limited
 from phantomdb.core.values import BOOL, TEXT, Type, array
 
 # Words that need quotes as names: PostgreSQL's reserved ones, and those that cannot name a column or function.
@@ -62,7 +63,7 @@ def _format(types: Sequence[Type], template: str | None, *values: Any) -> str | 
     least width."""
     if template is None:
         return None
-    next_index = 0
+    next_index = length = 0
 
     def take(number: str | None) -> tuple[Any, Type]:
         nonlocal next_index
@@ -76,6 +77,7 @@ def _format(types: Sequence[Type], template: str | None, *values: Any) -> str | 
         return values[next_index - 1], types[next_index]
 
     def fill(match: re.Match[str]) -> str:
+        nonlocal length
         number, minus, width, width_number, kind = match.groups()
         if kind == "%" and not width and not minus and number is None:
             return "%"
@@ -99,6 +101,7 @@ def _format(types: Sequence[Type], template: str | None, *values: Any) -> str | 
         else:
             text = casts.output_text(value, type_)
             text = quote_ident(text) if kind == "I" else quote_literal(text) if kind == "L" else text
+        length = limited(length + max(columns, len(text)))
         return text.ljust(columns) if is_left else text.rjust(columns)
     return _SPECIFIER.sub(fill, template)
 

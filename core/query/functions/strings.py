@@ -21,17 +21,9 @@ from phantomdb.core.query.functions.hashes import hash_of_text
 from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.registry import Like, Volatility
 from phantomdb.core.query.values import casts
+from phantomdb.core.query.values.lengths import joined, limited
 from phantomdb.core.query.vector import casts as cast_duckdb
 from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, Type
-
-LENGTH_MAX = 0x3FFFFFFF                  # bytes; PostgreSQL's limit
-
-
-def limited(length: int) -> int:
-    """`length`. ProgramLimitExceeded: no text may be that long."""
-    if length > LENGTH_MAX:
-        raise ProgramLimitExceeded("requested length too large")
-    return length
 
 
 # -------------------------------------------------------------------- joining
@@ -46,21 +38,26 @@ def _joined_form(arguments: Sequence[str], types: Sequence[Type], _result: Type)
     return f"({texts[0]} || {texts[1]})" if None not in texts else None
 
 
-scalar("||", (TEXT, TEXT), TEXT, lambda a, b: a + b, "({0} || {1})", "the two joined")
+def _both(first: str, second: str) -> str:
+    limited(len(first) + len(second))
+    return first + second
+
+
+scalar("||", (TEXT, TEXT), TEXT, _both, "({0} || {1})", "the two joined")
 for _arguments in ((TEXT, Like.SINGLE), (Like.SINGLE, TEXT)):
     scalar("||", _arguments, TEXT, _joined, _joined_form, "the two joined as text", takes_types=True)
 
 
 def _concat(types: Sequence[Type], *values: Any) -> str:
-    return "".join(casts.output_text(value, type_) for value, type_ in zip(values, types, strict=True)
-                   if value is not None)
+    return joined(casts.output_text(value, type_) for value, type_ in zip(values, types, strict=True)
+                  if value is not None)
 
 
 def _concat_ws(types: Sequence[Type], separator: str | None, *values: Any) -> str | None:
     if separator is None:
         return None
-    return separator.join(casts.output_text(value, type_) for value, type_ in zip(values, types[1:], strict=True)
-                          if value is not None)
+    return joined((casts.output_text(value, type_) for value, type_ in zip(values, types[1:], strict=True)
+                   if value is not None), separator)
 
 
 def _concat_form(name: str) -> Any:
@@ -214,6 +211,12 @@ def _repeat(text: str, count: int) -> str:
     return text * count
 
 
+def _replace(text: str, old: str, new: str) -> str:
+    if len(new) > len(old) > 0:
+        limited(len(text) + text.count(old) * (len(new) - len(old)))
+    return text.replace(old, new) if old else text
+
+
 def _translate(text: str, before: str, after: str) -> str:
     table: dict[int, str] = {}
     for index, letter in enumerate(before):
@@ -223,8 +226,8 @@ def _translate(text: str, before: str, after: str) -> str:
 
 scalar("repeat", (TEXT, INT), TEXT, _repeat, fast("{1} >= 0 AND {1} * strlen({0}) < 1000000", "repeat({0}, {1})"),
        "the text repeated n times")
-scalar("replace", (TEXT, TEXT, TEXT), TEXT,
-       lambda text, old, new: text.replace(old, new) if old else text, "replace({0}, {1}, {2})",
+scalar("replace", (TEXT, TEXT, TEXT), TEXT, _replace,
+       fast("strlen({0}) * strlen({2}) < 1000000000", "replace({0}, {1}, {2})"),
        "the text with each occurrence of the second replaced by the third")
 scalar("translate", (TEXT, TEXT, TEXT), TEXT, _translate, "translate({0}, {1}, {2})",
        "the text with each character of the second replaced by that of the third")
