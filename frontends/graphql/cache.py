@@ -99,7 +99,7 @@ class GraphqlCache:
             cached = self._schemas.get(key)
             if cached is None:
                 before = next((item.schema for (name, *_), item in reversed(self._schemas.items())
-                               if name == database and item.schema.catalog is catalog), None)
+                               if name == database), None)
                 schema = Schema(catalog, database, lambda table: self._fields.of(table, rows), limits,
                                 list(self._resolvers.values()), before)
                 cached = CachedSchema(schema)

@@ -149,6 +149,8 @@ class GraphqlSession:
                 if lifted is not None and (may_change or not lifted[0].is_mutation):
                     return _with_locations(self._run(cached, *lifted), document)
                 operation = select_operation(cached.operations(document), operation_name)
+                if operation.introspects and not is_new:     # it may read no row, and so never notice
+                    raise StalePlan
                 if operation.is_subscription:
                     return self._subscribe(document, operation_name, variables or {})
                 if operation.is_mutation and not may_change:

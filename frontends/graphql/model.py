@@ -182,9 +182,10 @@ class Entity:
         self.keys.append(Key(taken.take(_by(items)), items, index))
 
 
-def entities(catalog: Catalog, database: str, known: Callable[[Table], KnownFields], taken: Iterable[str] = ()
-             ) -> dict[int, Entity]:
-    """All tables, views and collections of a database, by id. `taken`: names of other fields of Query."""
+def entities(catalog: Catalog, database: str, known: Callable[[Table], KnownFields], taken: Iterable[str] = (),
+             before: Mapping[int, Entity] | None = None) -> dict[int, Entity]:
+    """All tables, views and collections of a database, by id. `taken`: names of other fields of Query. `before`: the
+    entities of another catalog, whose attributes serve for the tables that are the same."""
     by_id: dict[int, Entity] = {}
     types = TypeNames()
     of_database = catalog.database(database)
@@ -197,6 +198,8 @@ def entities(catalog: Catalog, database: str, known: Callable[[Table], KnownFiel
                 _add_view(entity, relation)
             elif relation.is_flexible:
                 _add_fields(entity, known(relation))
+            elif before and (old := before.get(relation.id)) is not None and old.relation is relation:
+                entity.attributes, entity.keys = old.attributes, old.keys
             else:
                 _add_columns(entity)
     for kinds in (_TYPES, _TYPES_OF_RELATIONS):

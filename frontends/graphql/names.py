@@ -14,10 +14,13 @@ import itertools
 import re
 import unicodedata
 from collections.abc import Iterable, Iterator
+from functools import lru_cache
 
+_REMEMBERED = 1 << 14                    # names: each change of the catalog asks for all of them again
 _WORDS = re.compile(r"[A-Za-z0-9]+")
 
 
+@lru_cache(_REMEMBERED)
 def field_name(name: str) -> str:
     """The name in camelCase. Two names may have the same."""
     plain = "".join(letter for letter in unicodedata.normalize("NFKD", name) if not unicodedata.combining(letter))
@@ -25,6 +28,7 @@ def field_name(name: str) -> str:
     return _camel_case(plain, words) if words else spelled(name)
 
 
+@lru_cache(_REMEMBERED)
 def spelled(name: str) -> str:
     """field_name() with all letters transliterated into Latin ones."""
     if name.isascii():
@@ -42,6 +46,7 @@ def _camel_case(name: str, words: list[str]) -> str:
     return f"_{joined}" if name.startswith("_") or joined[0].isdigit() else joined
 
 
+@lru_cache(_REMEMBERED)
 def type_name(name: str) -> str:
     """The name in PascalCase."""
     bare = field_name(name).lstrip("_")
@@ -60,6 +65,9 @@ class Names:
 
     def take(self, wanted: str, endings: Iterable[str] = ("",), *, other: str = "") -> str:
         """The first free name of `wanted`, `other`, and `wanted` with a number."""
+        if wanted not in self._taken and endings == ("",):   # nearly always
+            self._taken.add(wanted)
+            return wanted
         numbered: Iterator[str] = (f"{wanted}{number}" for number in itertools.count(2))
         for name in itertools.chain([wanted], [other] if other else (), numbered):
             if self.is_free(name, endings):

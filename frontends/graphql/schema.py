@@ -81,16 +81,18 @@ class Schema(SchemaBase):
 
     def __init__(self, catalog: Catalog, database: str, known: Callable[[Table], KnownFields], limits: Limits,
                  resolvers: Sequence[Resolver] = (), previous: Schema | None = None) -> None:
-        """`previous`: a schema of the same catalog and resolvers, whose unchanged parts are reused."""
+        """`previous`: an earlier schema with the same resolvers, whose unchanged parts are reused."""
         self._resolvers = resolvers
         self._known: dict[int, KnownFields] = {}             # of collections
 
         def remembered(table: Table) -> KnownFields:
             return self._known.setdefault(table.id, known(table))
-        by_id = None if previous is None else renewed_entities(previous.entities, previous._known, remembered)
+        by_id = None if previous is None or previous.catalog is not catalog else renewed_entities(
+            previous.entities, previous._known, remembered)
         if by_id is None or previous is None:
             by_id = entities(catalog, database, remembered,
-                             [resolver.name for resolver in resolvers if resolver.owner == "Query"])
+                             [resolver.name for resolver in resolvers if resolver.owner == "Query"],
+                             None if previous is None else previous.entities)
             self._names = _RootNames(by_id, self._resolver_fields("Mutation"))
         else:
             self._names = previous._names
