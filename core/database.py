@@ -123,11 +123,11 @@ class Database(Resource):
         self.store.check_usable()
         return self._instance.queries
 
-    def session(self, name: str = "main", user: str = "phantomdb", role: Role = Role.ADMIN) -> Session:
+    def session(self, name: str = "main", user: str = "phantomdb", role: Role | str = Role.ADMIN) -> Session:
         """A new session on the logical database `name`. This is for frontends; programs use sql() or
         phantomdb.dbapi."""
         from phantomdb.core.query.session import Session
-        return Session(self, name, user, role)
+        return Session(self, name, user, Role.named(role))
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
         """Runs SQL. All statements of `text` run in one transaction, unless the text has its own BEGIN. Parameters are
@@ -148,6 +148,12 @@ class Database(Resource):
         """The collection or SQL table `name`, with the methods of PyMongo's collections. All threads may share it: each
         call runs in the calling thread's session."""
         return self.documents.collection(name)
+
+    def __getitem__(self, name: str) -> Any:
+        """`db["person"]`, as in PyMongo."""
+        return self.collection(name)
+
+    __iter__ = None                                              # else Python would iterate by __getitem__
 
     def create_collection(self, name: str, **options: Any) -> Any:
         """Creates a collection with options, such as `validator={"$jsonSchema": ...}`. A collection without options

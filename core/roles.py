@@ -11,6 +11,8 @@ from __future__ import annotations
 
 from enum import IntEnum
 
+from phantomdb.core.errors import InvalidArgument
+
 
 class Role(IntEnum):
     READER = 1
@@ -19,3 +21,10 @@ class Role(IntEnum):
 
     def __str__(self) -> str:
         return self.name.lower()
+
+    @classmethod
+    def named(cls, name: Role | str) -> Role:
+        """Raises InvalidArgument."""
+        if str(name).upper() not in cls.__members__:
+            raise InvalidArgument(f"a role is reader, writer or admin, not {name!r}")
+        return cls[str(name).upper()]

@@ -29,7 +29,8 @@ __all__ = ["AsyncMongoClient", "Database", "MongoClient", "Options", "PhantomErr
 _MODULES = {"AsyncMongoClient": "client.mongo", "Database": "core.database", "MongoClient": "client.mongo",
             "Options": "core.options", "PhantomError": "core.errors", "RetryableConflict": "core.errors",
             "Transaction": "core.transactions", "aio": "aio", "dbapi": "dbapi", "errors": "core.errors",
-            "__version__": "core.version"}
+            "__version__": "core.version",
+            **{name: name for name in ("client", "core", "frontends", "server", "testing")}}
 
 
 def open(path: str | os.PathLike[str], **options: Any) -> Database:

@@ -16,7 +16,9 @@ from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.query import context, plan
 from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import FeatureNotSupported, GroupingError, QueryError, SyntaxFailure
+from phantomdb.core.query.errors import (
+    FeatureNotSupported, GroupingError, InvalidColumnReference, QueryError, SyntaxFailure,
+)
 from phantomdb.core.query.fast.plans import prepare
 from phantomdb.core.query.result import Result, RowStream
 from phantomdb.core.query.session import StalePlan
@@ -91,7 +93,7 @@ class BaseSqlSession(ABC):
         """Runs one statement and calls `use` with its rows, which may be more than memory holds.
         FeatureNotSupported: it gives no rows. Raises the errors of the statement, and those of `use`."""
         if isinstance(statement, str):
-            statements = self._plans.statements(statement)
+            statements = self._plans.statements(statement, parameters)
             if len(statements) != 1:
                 raise SyntaxFailure("one statement is expected here")
             statement = statements[0]
@@ -194,10 +196,10 @@ class BaseSqlSession(ABC):
                 bound = with_rights(bound)
             if queries.steps:
                 bound = plan.Steps(tuple(queries.steps), bound)
-        except GroupingError:
+        except (GroupingError, InvalidColumnReference):
             if same or not equal_parameters(statement.parameters, parameters):
                 raise
-            self._plans.bound.put(key, None)                 # GROUP BY f(?) means the f(?) of the SELECT list
+            self._plans.bound.put(key, None)                 # a later f(?) means that of the SELECT list
             return self._bind(statement, parameters, mismatches)
         used = tuple(sorted(queries.names.used))
         # a fast statement would not notice new fields of a collection, or that other parameters are equal

@@ -23,7 +23,7 @@ from phantomdb.frontends.sql.parse import Node, location_of, part
 from phantomdb.frontends.sql.rows import parts_of, subquery_of
 from phantomdb.frontends.sql.scope import Scope
 from phantomdb.frontends.sql.select_list import select_item
-from phantomdb.frontends.sql.subscripts import with_subscripts
+from phantomdb.frontends.sql.subscripts import type_of_part, with_subscripts
 from phantomdb.frontends.sql.updatable_views import UpdatableView, updatable
 
 _SYSTEM, _USER = "OVERRIDING_SYSTEM_VALUE", "OVERRIDING_USER_VALUE"
@@ -126,6 +126,8 @@ class ChangeBinder:
             assignments.append(plan.Assignment(column.id, assigned))
         if table.is_flexible:
             assignments = list(self.fields.folded(table, assignments, None))
+        elif any("indirection" in target["ResTarget"] for target in body.get("cols", ())):
+            assignments = self._with_parts(table, body["cols"], assignments)
         conflict = body.get("onConflictClause")
         return plan.Insert(table.id, source, tuple(assignments),
                            None if conflict is None else self._on_conflict(conflict, table, alias),
@@ -133,14 +135,32 @@ class ChangeBinder:
 
     def _named_columns(self, table: Table, targets: Sequence[Node]) -> list[Column]:
         bodies = [target["ResTarget"] for target in targets]
-        if not table.is_flexible and any("indirection" in body for body in bodies):
-            raise FeatureNotSupported("INSERT into a part of a column", position=location_of(targets[0]))
         columns = [self._column(table, body) for body in bodies]
+        steps = [() if table.is_flexible else body.get("indirection", ()) for body in bodies]
         for index, column in enumerate(columns):
-            if column in columns[:index]:
+            if (first := columns.index(column)) < index and not (steps[first] and steps[index]):
                 raise DuplicateColumn(f'column "{column.name}" specified more than once',
                                       position=location_of(targets[index]), column=column.name)
-        return columns
+        return [replace(column, type=type_of_part(column.type, own)) if own else column
+                for column, own in zip(columns, steps, strict=True)]
+
+    def _with_parts(self, table: Table, targets: Sequence[Node], assignments: list[plan.Assignment]
+                    ) -> list[plan.Assignment]:
+        """INSERT INTO t (tags[1], tags[2]): one assignment for each column, whose other parts are NULL."""
+        binder, left = ExpressionBinder(self.queries, Scope(), c.VALUES), list(assignments)
+        values: dict[int, plan.Expression] = {}
+        for target in (item["ResTarget"] for item in targets):
+            column = self._column(table, target)
+            if not left or left[0].target != column.id:      # it is generated
+                continue
+            value = left.pop(0).expression
+            if "indirection" in target:
+                if isinstance(value, plan.Default):
+                    raise FeatureNotSupported("cannot set an array element to DEFAULT", position=target.get("location"))
+                before = values.get(column.id) or plan.Literal(column.type, None)
+                value = with_subscripts(binder, before, target["indirection"], value, column.name)
+            values[column.id] = value
+        return [plan.Assignment(number, value) for number, value in values.items()]
 
     def _is_default(self, column: Column, value: plan.Expression) -> bool:
         """Whether a generated column gets DEFAULT; raises if it gets a value."""

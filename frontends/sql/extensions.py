@@ -8,6 +8,7 @@
 - a parameter as the file of COPY: a text of MARK and its number
 - ISOLATION LEVEL SNAPSHOT for REPEATABLE READ
 - CREATE DATABASE IF NOT EXISTS: an option of CREATE DATABASE
+- a comment between the lines of one text, which PostgreSQL allows and libpg_query does not
 
 A location is a byte of the text that the parser sees. `written` is a byte of the user's text.
 """
@@ -15,6 +16,7 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_right
+from collections.abc import Container
 
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core._ext.text import sql_text
@@ -26,9 +28,11 @@ MARK = "\x01"
 
 # What may need editing; most statements have nothing of it and go to the parser as they are.
 # It is matched against the text in upper case, and each branch begins with a literal: both make the search quick.
-_OURS = re.compile(rb"\?|\$|:[^:]|AS\s+OF\b|ENFORCED\b|COLLECTION\b|SNAPSHOT\b|DATABASE\s+IF\s+NOT\b")
+_OURS = re.compile(rb"\?|\$|:[^:]|AS\s+OF\b|ENFORCED\b|COLLECTION\b|SNAPSHOT\b|DATABASE\s+IF\s+NOT\b|'\s*--")
+_OPEN_SLICE = re.compile(r"\[\s*:\w")
 _DEFINITION = re.compile(rb"CREATE|ALTER", re.IGNORECASE)
-_OPERATORS_WITH_QUESTION_MARK = (b"?", b"?|", b"?&", b"@?")
+# After a value: an operator of jsonb that has a question mark, or the characters up to the next one.
+_OPERATOR = re.compile(rb"@\?|\??[^?]*")
 # Words after which a value begins. After any other word, `?` is an operator of jsonb and `:` belongs to a slice.
 _BEFORE_OPERAND = frozenset(b"""
     ALL AND ANY ARRAY AS ASC BETWEEN BOTH BY CASE COLLATE DEFAULT DESC DISTINCT DO ELSE ESCAPE EXCEPT EXECUTE EXISTS
@@ -58,6 +62,18 @@ def without_ours(text: str) -> ParserText:
     return _Editor(data, sql_text.tokens(text)).run()
 
 
+def with_named_subscripts(text: str, names: Container[str]) -> str:
+    """`tags[:n]` is a slice, as in PostgreSQL, unless a parameter has that name. Then it becomes `tags[(:n)]`."""
+    if not _OPEN_SLICE.search(text):
+        return text
+    data, tokens = text.encode(), sql_text.tokens(text)
+    for index in reversed(range(len(tokens) - 2)):
+        (_, at, _), (_, colon, _), (_, start, stop) = tokens[index:index + 3]
+        if data[at] == ord("[") and data[colon:start] == b":" and data[start:stop].decode() in names:
+            data = b"%s(%s)%s" % (data[:colon], data[colon:stop], data[stop:])
+    return data.decode()
+
+
 class _Editor:
     """Goes through the tokens of one statement and writes the text that the parser is to see."""
 
@@ -72,14 +88,14 @@ class _Editor:
         self._size = self._copied = 0
 
     def run(self) -> ParserText:
-        index, brackets = 0, list[bytes]()
+        index, subscripts = 0, [False]                       # for each open bracket, whether it is a subscript's
         while index < len(self.tokens):
             word = self.words[index]
             if word in (b"(", b"["):
-                brackets.append(word)
-            elif word in (b")", b"]") and brackets:
-                brackets.pop()
-            index = self._edited(index, bool(brackets) and brackets[-1] == b"[") + 1
+                subscripts.append(word == b"[" and self._is_behind_operand(index))
+            elif word in (b")", b"]") and len(subscripts) > 1:
+                subscripts.pop()
+            index = self._edited(index, subscripts[-1]) + 1
         self._copy(len(self.data))
         self.parsed.text = b"".join(self._out).decode()
         self.parsed.parameters = tuple(self.numbers)
@@ -112,6 +128,8 @@ class _Editor:
             self._question_marks(index)
         elif word == b":" and index + 1 < len(self.tokens) and self.tokens[index + 1][1] == stop:
             return self._colon(index, in_subscript)
+        elif kind == sql_text.TEXT and index and self.data[self.tokens[index - 1][2] - 1] == ord("'"):
+            self._continued_text(self.tokens[index - 1][2], start)
         elif word == b"AS" and self.words[index + 1:index + 4] == [b"OF", b"SYSTEM", b"TIME"]:
             return self._as_of(index)
         elif word == b"SNAPSHOT" and self.words[index - 1] == b"LEVEL":
@@ -119,6 +137,12 @@ class _Editor:
         elif self.is_definition:
             return self._definition(index)
         return index
+
+    def _continued_text(self, start: int, stop: int) -> None:
+        """`start` and `stop` are those of the gap between two texts."""
+        gap = self.data[start:stop]
+        if b"--" in gap and all(line.lstrip()[:2] in (b"", b"--") for line in gap.splitlines()):
+            self._replace(start, stop, b"\n")
 
     # ---------------------------------------------------------------- parameters
 
@@ -138,22 +162,24 @@ class _Editor:
         return bisect_right(self.tokens, start, key=lambda token: token[1]) - 1
 
     def _question_marks(self, index: int) -> None:
-        """`?` is a parameter where a value is expected, and at the end of any operator except those of jsonb."""
-        _, start, stop = self.tokens[index]
-        word = self.words[index]
-        if not self._is_behind_operand(index) and word.startswith(b"?"):
-            self._parameter(start, start + 1, None)
-            start, word = start + 1, word[1:]
-        if len(word) > 1 and word.endswith(b"?") and word not in _OPERATORS_WITH_QUESTION_MARK:
-            self._replace(stop - 1, stop - 1, b" ")
-            self._parameter(stop - 1, stop, None)
+        """`?` is a parameter where a value is expected. The lexer makes one operator of `||?||`."""
+        _, at, stop = self.tokens[index]
+        is_behind_operand = self._is_behind_operand(index)
+        while at < stop:
+            if self.data[at] == ord("?") and not is_behind_operand:
+                self._parameter(at, at + 1, None)
+                at, is_behind_operand = at + 1, True
+            else:
+                operator = _OPERATOR.match(self.data, at, stop)
+                assert operator is not None
+                at, is_behind_operand = operator.end(), False
 
     def _colon(self, index: int, in_subscript: bool) -> int:
         """:1 and :name, unless it is the colon of a slice."""
         kind, start, stop = self.tokens[index + 1]
         is_number = kind == sql_text.NUMBER
-        if self._is_behind_operand(index) or (is_number and in_subscript) or kind not in (
-                sql_text.NUMBER, sql_text.WORD):
+        if self._is_behind_operand(index) or kind not in (sql_text.NUMBER, sql_text.WORD) or (
+                in_subscript and self.words[index - 1] == b"["):
             return index
         text = self.data[start:stop].decode()
         if is_number and not text.isdecimal():

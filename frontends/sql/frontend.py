@@ -24,7 +24,9 @@ from phantomdb.core.query.result import Result, RowStream
 from phantomdb.core.query.values.parameters import own_values
 from phantomdb.frontends.sql import parse
 from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.frontends.sql.lifting import LONG_LIST, LongLists, Template, long_lists, row_text, template_of, unified
+from phantomdb.frontends.sql.lifting import (
+    LONG_LIST, LongLists, Template, long_lists, row_text, template_of, unified, with_parameter_lists,
+)
 from phantomdb.frontends.sql.parameters import Parameters, fast_key, parameter_values, representative
 from phantomdb.frontends.sql.parse import CHANGES, DEFINITIONS
 from phantomdb.frontends.sql.plan_cache import BoundStatement
@@ -136,8 +138,10 @@ class SqlSession(BaseSqlSession):
         parameters = own_values(parameters)
         self.configuration.text = text
         key = None if self.session.only_executor else fast_key(text, parameters)
-        statements = self._plans.statements(text)
+        statements = self._plans.statements(text, parameters)
         if len(statements) == 1:
+            if (listed := with_parameter_lists(statements[0], parameters)) is not None:
+                return self.run(*listed)
             return self.run(statements[0], parameters, key)
         if parameters:
             raise SyntaxFailure("parameters go with one statement at a time")
@@ -150,7 +154,7 @@ class SqlSession(BaseSqlSession):
         """Runs one statement that changes rows for each of `rows`, all or none, and returns how many rows it changed.
         If all values of each parameter have one type, or are None, it binds the statement once."""
         self.notices.clear()
-        statements = self._plans.statements(text)
+        statements = self._plans.statements(text, rows[0] if rows else ())
         if len(statements) != 1 or statements[0].kind not in CHANGES:
             raise SyntaxFailure("INSERT, UPDATE, DELETE or MERGE is expected here, once")
         if not rows:
@@ -240,15 +244,17 @@ class SqlSession(BaseSqlSession):
         return self._run_with(text, parameters, use)
 
     def _run_with(self, text: str, parameters: Parameters, use: Callable[[RowStream], T]) -> T:
-        statements = self._plans.statements(text)
-        if len(statements) == 1 and statements[0].kind == "SelectStmt":
-            return self.stream(statements[0], use, parameters)
+        statements = self._plans.statements(text, parameters)
+        if len(statements) == 1:
+            statement, values = with_parameter_lists(statements[0], parameters) or (statements[0], parameters)
+            if statement.kind == "SelectStmt":
+                return self.stream(statement, use, values)
         return use(self.execute(text, parameters))
 
     def live(self, text: str, parameters: Parameters = ()) -> LiveQuery:
         """A query whose result is kept up to date, in a session of its own. FeatureNotSupported: it is not a query, or
         locks rows."""
-        statements = self._plans.statements(text)
+        statements = self._plans.statements(text, parameters)
         if len(statements) != 1 or statements[0].kind != "SelectStmt":
             raise FeatureNotSupported("one query is expected here: only a SELECT can be kept up to date")
         parameters, own = own_values(parameters), SqlSession(self.session.another())

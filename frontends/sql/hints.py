@@ -51,5 +51,6 @@ def instead(text: str) -> str:
 def meant(name: str, known: Iterable[str]) -> str:
     """The hint for an unknown name: the known one that is most like it."""
     import difflib
-    near = difflib.get_close_matches(name, sorted(set(known)), 1, 0.75)
-    return f'; did you mean "{near[0]}"?' if near else ""
+    by_letters = {other.casefold(): other for other in sorted(set(known))}
+    near = difflib.get_close_matches(name.casefold(), by_letters, 1, 0.75)
+    return f'; did you mean "{by_letters[near[0]]}"?' if near else ""

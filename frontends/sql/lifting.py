@@ -18,6 +18,9 @@ from typing import Any
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.query.errors import QueryError
+from phantomdb.frontends.sql.parameters import (
+    PLAIN, Parameters, are_among, parameter_types, parameter_values, passed_types,
+)
 from phantomdb.frontends.sql.parse import Node, Statement, names_of, part
 
 TEXTS_MAX = 100                          # of one template, by its fixed values
@@ -76,6 +79,21 @@ def long_lists(text: str) -> LongLists | None:
     """None: it has no such lists."""
     lists = [item for item in sql_text.lists(text, LONG_LIST) if _has_one_class(item[2])]
     return LongLists(text, lists) if lists and len(sql_text.statements(text)) == 1 else None
+
+
+def with_parameter_lists(statement: Statement, parameters: Parameters) -> tuple[Statement, list[Any]] | None:
+    """The same for long lists of parameters, IN (?, ?, ...), as SQLAlchemy writes them: the statement with one
+    parameter for each list, and its values. None: it has no such lists."""
+    if len(parameters) < LONG_LIST or statement.word not in ("", "SELECT", "WITH", "UPDATE", "DELETE", "INSERT"):
+        return None
+    parameter_types(statement.parameters, *passed_types(parameters))     # each must have a value
+    values, replaced = parameter_values(statement.parameters, parameters), []
+    for start, stop, numbers in statement.parameter_lists():
+        items = [values[number - 1] for number in numbers]
+        if len(items) >= LONG_LIST and _has_one_class(items) and are_among(PLAIN, set(map(type, items))):
+            values.append(items)
+            replaced.append((start, stop, len(values)))
+    return (statement.with_parameters(replaced, len(values)), values) if replaced else None
 
 
 def _has_one_class(items: Sequence[Any]) -> bool:

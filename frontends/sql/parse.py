@@ -17,7 +17,7 @@ from contextlib import suppress
 from functools import cached_property
 from typing import Any
 
-from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core._ext.text.deep_calls import call_on_stack
 from phantomdb.core.query.errors import (
@@ -34,6 +34,7 @@ from phantomdb.frontends.sql.hints import instead
 Node = dict[str, Any]
 
 _WORD = re.compile(r"[A-Za-z_]+")
+_PARAMETER_LIST = re.compile(rb"IN\s*\((\s*\$\d+(?:\s*,\s*\$\d+)+)\s*\)", re.IGNORECASE)
 _SYSTEM_COLUMNS = re.compile(r"\b(ctid|xmax)\b", re.IGNORECASE)
 MAX_TEXT_CHARACTERS = 64 << 20
 # libpg_query writes its tree recursively and never looks at the stack. A level of the tree takes at least two
@@ -181,6 +182,24 @@ class Statement:
         """What $1, $2, ... stand for: indexes or names of the user's parameters."""
         return self._parsed.parameters
 
+    def parameter_lists(self) -> Iterator[tuple[int, int, list[int]]]:
+        """(start, stop, numbers) of each list behind IN that holds only parameters."""
+        data = self._parsed.text.encode()
+        words = {start for kind, start, _ in sql_text.tokens(self._parsed.text) if kind == sql_text.WORD}
+        for match in _PARAMETER_LIST.finditer(data):
+            if match.start() in words:                       # and not inside a text or a comment
+                yield *match.span(1), [int(item.strip()[1:]) for item in match[1].split(b",")]
+
+    def with_parameters(self, parts: Iterable[tuple[int, int, int]], count: int) -> Statement:
+        """The statement with a parameter in place of some parts, (start, stop, number) of each, and with `count`
+        parameters in their order. All locations stay."""
+        data = bytearray(self._parsed.text.encode())
+        for start, stop, number in parts:
+            data[start:stop] = (b"$%d" % number).ljust(stop - start)
+        statement = Statement(self.text, self.start)
+        statement._parsed = replace(self._parsed, text=data.decode(), parameters=tuple(range(count)))
+        return statement
+
     @property
     def is_collection(self) -> bool:
         """Whether it said COLLECTION where the tree has a table."""
@@ -259,7 +278,8 @@ class Statement:
         """Turns the location that an error of a binder has into a position in the whole text."""
         if not error.is_placed:
             error.position, error.is_placed = self.position(error.position), True
-            if isinstance(error, UndefinedColumn) and self.text[(error.position or 0) - self.start - 1:][:1] == '"':
+            is_quoted = self.text[(error.position or 0) - self.start - 1:][:1] == '"'
+            if isinstance(error, UndefinedColumn) and is_quoted and "did you mean" not in str(error):
                 error.args = (f"{error}; write a text in single quotes: 'text'",)
         return error
 

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass
@@ -10,6 +11,7 @@ from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.query import plan
 from phantomdb.core.query.fast.statements import FastStatement
 from phantomdb.frontends.sql import parse
+from phantomdb.frontends.sql.extensions import with_named_subscripts
 from phantomdb.frontends.sql.lifting import Template
 
 if TYPE_CHECKING:
@@ -55,7 +57,10 @@ class PlanCache:
         statements = self._fast.get(key)
         return self._fast.put(key, Bounded(CACHED_TEXTS)) if statements is None else statements
 
-    def statements(self, text: str) -> list[parse.Statement]:
+    def statements(self, text: str, parameters: object = ()) -> list[parse.Statement]:
+        if "[" in text and isinstance(parameters, Mapping):
+            with suppress(UnicodeEncodeError):               # split() names it
+                text = with_named_subscripts(text, parameters)
         statements = self._texts.get(text)
         if statements is None:
             statements = parse.split(text)

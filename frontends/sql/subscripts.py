@@ -5,9 +5,15 @@ from collections.abc import Sequence
 
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported
-from phantomdb.core.values import INT, JSON, TEXT, Kind
+from phantomdb.core.values import INT, JSON, TEXT, Kind, Type
 from phantomdb.frontends.sql.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.parse import Node
+
+
+def type_of_part(whole: Type, steps: Sequence[Node]) -> Type:
+    """The type of the value that is assigned to these subscripts."""
+    is_slice = any(step.get("A_Indices", {}).get("is_slice") for step in steps)
+    return whole if is_slice or whole.element is None else whole.element
 
 
 def with_subscripts(binder: BaseExpressionBinder, before: plan.Expression, steps: Sequence[Node],

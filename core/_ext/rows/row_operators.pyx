@@ -150,6 +150,14 @@ cdef class Execution:
         return 0
 
 
+cdef uint64_t _with_lists(uint64_t read_limit, parameters) except? 0:
+    """To look up each item of a list costs less than to hand the list to the vector executor."""
+    for value in parameters:
+        if type(value) is list:
+            read_limit += 2 * len(<list> value)
+    return read_limit
+
+
 cdef class RowProgram:
     """A query ready to run: a tree of operators, and where in a frame of `width` the columns of its result are. For
     one run at a time. `subqueries`: the SubqueryRows in its expressions."""
@@ -175,7 +183,7 @@ cdef class RowProgram:
         cdef SubqueryRows subquery
         cdef list rows = []
         execution.engine, execution.core, execution.check = self.engine, core, check
-        execution.read_limit = <uint64_t> -2 if read_limit is None else read_limit
+        execution.read_limit = <uint64_t> -2 if read_limit is None else _with_lists(read_limit, parameters)
         execution.next_check = min(<uint64_t> CHECK_ROWS, execution.read_limit + 1)
         execution.is_profiled = is_profiled
         execution.frame = [None] * self.width

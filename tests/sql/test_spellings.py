@@ -1,0 +1,103 @@
+"""Statements as people and libraries write them: parameters without blanks, slices, long lists, parts of columns."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+import phantomdb
+from phantomdb.core.errors import InvalidArgument, PhantomError
+from phantomdb.core.query.errors import ProgramLimitExceeded, QueryError, UndefinedColumn
+
+
+@pytest.fixture
+def db() -> Iterator[phantomdb.Database]:
+    with phantomdb.open(":memory:") as db:
+        db.sql('CREATE TABLE t (id integer PRIMARY KEY, n integer, tags text[], meta jsonb, "order id" integer)')
+        db.sql("""INSERT INTO t VALUES (1, 2, '{a,b,c}', '{"k": 1}'), (2, 4, '{d}', '{}')""")
+        yield db
+
+
+@pytest.mark.parametrize(("text", "parameters", "row"), [
+    ("?||?||?", ["a", "b", "c"], ("abc",)),
+    ("tags[1]||?||'z'", ["y"], ("ayz",)),
+    ("?*?-?, n=-?, ?<?", [2, 3, 1, 2, 1, 2], (5, False, True)),
+    ("meta?'k', meta??, meta?|?, meta?&?", ["k", ["k", "x"], ["k", "x"]], (True, True, True, False)),
+    ("meta@?'$.k', meta->>?||?", ["k", "!"], (True, "1!")),
+    ("tags[:n], tags[ :n-1], tags[:1]", (), (["a", "b"], ["a"], ["a"])),
+    ("tags[:n], :other", {"other": 1}, (["a", "b"], 1)),
+    ("tags[:n], '[:n]'", {"n": 3}, ("c", "[:n]")),
+    ("tags[:a::int::int], tags[:a + :a], tags[1:n]", {"a": 1}, ("a", "b", ["a", "b"])),
+    ("ARRAY[:a, :b], ARRAY[[:a]]", {"a": 1, "b": 2}, ([1, 2], [[1]])),
+    ("ARRAY[:1, :2]", [1, 2], ([1, 2],)),
+    ("'a' -- why\n 'b'\n-- and\n  -- more\n'c', e'\\t' -- tab\n'\\t'", (), ("abc", "\t\t")),
+])
+def test_values(db: phantomdb.Database, text: str, parameters: Any, row: tuple[Any, ...]) -> None:
+    assert db.sql(f"SELECT {text} FROM t WHERE id = 1", parameters).fetchall() == [row]
+
+
+def test_distinct_is_ordered_by_an_expression_with_equal_parameters(db: phantomdb.Database) -> None:
+    text = "SELECT DISTINCT n % ? FROM t ORDER BY n % ?"
+    assert db.sql(text, [3, 3]).fetchall() == [(1,), (2,)]
+    assert db.sql("SELECT DISTINCT ON (n % ?) id FROM t ORDER BY n % ?, id", [2, 2]).fetchall() == [(1,)]
+    with pytest.raises(QueryError, match="must appear in select list"):
+        db.sql(text, [3, 2])
+
+
+@pytest.mark.parametrize("style", ["?", "${}", ":p{}"])
+def test_a_long_list_of_parameters_is_one_value(db: phantomdb.Database, style: str) -> None:
+    values = [*range(2, 5000), None, 0]
+    marks = [style.format(number) for number in range(1, len(values) + 1)]
+    parameters = {f"p{n}": value for n, value in enumerate(values, 1)} if ":" in style else values
+    listed, last = ", ".join(marks[:-1]), marks[-1]
+    assert db.sql(f"SELECT id FROM t WHERE id IN ({listed}) AND n > {last}", parameters).fetchall() == [(2,)]
+    assert db.sql(f"SELECT id FROM t WHERE id NOT IN ({listed}) AND n > {last}", parameters).fetchall() == []
+    assert not db.queries.has_vector
+    text = f"DELETE FROM t WHERE id IN ({listed}) AND wrong > {last}"
+    with pytest.raises(UndefinedColumn) as caught:
+        db.sql(text, parameters)
+    assert caught.value.position == text.index("wrong") + 1
+
+
+def test_insert_into_parts_of_columns(db: phantomdb.Database) -> None:
+    db.sql("INSERT INTO t (id, tags[1], meta['a'], tags[2], meta['b']) VALUES (3, 'x', '1', ?, 'true')", ["y"])
+    db.sql("INSERT INTO t (id, tags[1:2]) SELECT 4, tags[2:3] FROM t WHERE id = 1")
+    assert db.sql("SELECT tags, meta FROM t WHERE id > 2 ORDER BY id").fetchall() == [
+        (["x", "y"], {"a": 1, "b": True}), (["b", "c"], None)]
+    for columns, values, message in (("tags, tags[1]", "'{}', 'a'", "more than once"),
+                                     ("tags[1]", "DEFAULT", "DEFAULT")):
+        with pytest.raises(QueryError, match=message):
+            db.sql(f"INSERT INTO t (id, {columns}) VALUES (5, {values})")
+
+
+@pytest.mark.parametrize("value", [
+    "format('%2000000000s', 'a')", "format('%*s', 2000000000, 'a')",
+    "replace(repeat('a', 100000), 'a', repeat('b', 100000))", "concat_ws(repeat('a', 20000000){})".format(", 1" * 60),
+    "array_to_string(array_fill(1, ARRAY[100000]), repeat('b', 100000))"])
+def test_no_function_makes_a_text_beyond_the_limit(db: phantomdb.Database, value: str) -> None:
+    with pytest.raises(ProgramLimitExceeded):
+        db.sql(f"SELECT length({value})")
+
+
+def test_a_name_in_other_capitals_gets_a_hint(db: phantomdb.Database) -> None:
+    with pytest.raises(UndefinedColumn, match=r'did you mean "order id"\?$'):
+        db.sql('SELECT "Order ID" FROM t')
+
+
+def test_names_that_the_manual_uses(db: phantomdb.Database) -> None:
+    assert db["t"].count_documents({}) == 2
+    with pytest.raises(PhantomError, match="reader"):
+        db.session(role="reader").frontend("sql").execute("DELETE FROM t")
+    with pytest.raises(InvalidArgument, match="reader, writer or admin"):
+        db.session(role="guest")
+
+
+def test_introspection_shows_the_schema_of_now(db: phantomdb.Database) -> None:
+    def names() -> list[str]:
+        data = db.graphql('{ __type(name: "T") { fields { name } } }').data
+        return [field["name"] for field in data["__type"]["fields"]]
+
+    assert "title" not in names()
+    db.sql("ALTER TABLE t ADD COLUMN title text")
+    assert "title" in names()
