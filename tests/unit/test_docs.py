@@ -47,6 +47,13 @@ def test_python_runs(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
         runpy.run_path(str(program))
 
 
+def test_the_readme_shows_what_its_example_prints(tmp_path: Path) -> None:
+    page = ROOT / "README.md"
+    printed = subprocess.run([sys.executable, "-c", python_of(page)], cwd=tmp_path, capture_output=True, text=True,
+                             check=True).stdout
+    assert f"```text\n{printed}```" in page.read_text("utf-8")
+
+
 def test_each_page_has_folders_of_its_own() -> None:
     """Whoever types the examples of two pages in one place must not find the tables of the other."""
     pages: dict[str, str] = {}
