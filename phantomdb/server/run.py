@@ -103,6 +103,8 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
                     listeners.append(life.enter_context(listening(socket_path)))
                 if listeners:
                     node = NodeServer(database, listeners, keys.KeyRing(keys_file), secret, home, tls)
+                    if node_port and not home.moves:
+                        home.hold()
                     node.start()
                     life.callback(node.close)
                 if listeners and listeners[-1] is not node_listener:

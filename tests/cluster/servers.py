@@ -69,7 +69,7 @@ class Nearby:
         self._thread.start()
 
     def _serve(self) -> None:
-        while not self._end.is_set():
+        while not self._end.is_set() and self.home.failure is None:
             moves, stop = self.home.moves, threading.Event()
             with self.home.serving() as database:
                 node = NodeServer(database, [self._listener], KeyRing(self._folder / FILE_NAME), self.secret, self.home)

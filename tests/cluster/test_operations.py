@@ -23,7 +23,7 @@ from phantomdb.cluster.messages import TakeOver
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.roles import Role
 from phantomdb.server import keys
-from phantomdb.server.cluster import condition
+from phantomdb.server.cluster import condition, membership
 from phantomdb.server.cluster import member as members
 from phantomdb.server.cluster.condition import Condition, Conditions, packed
 from phantomdb.server.cluster.digest import digest
@@ -142,7 +142,7 @@ def test_who_asks_a_node_may_wait_for_long(nodes: list[Nearby], monkeypatch: pyt
 def test_a_machine_that_has_lost_its_disk_joins_anew(nodes: list[Nearby], tmp_path: Path,
                                                      monkeypatch: pytest.MonkeyPatch) -> None:
     """With an empty folder at its old address: it gets a new number, and the old one goes."""
-    monkeypatch.setattr(members, "REPLACED_S", 1.0)
+    monkeypatch.setattr(membership, "REPLACED_S", 1.0)
     listener = nodes[2].listener()
     nodes[2].close()
     nodes[2] = Nearby(tmp_path / "new", nodes[0].address, listener)

@@ -1,6 +1,11 @@
 """A server as one of several that hold the same database: docs/cluster.md.
 
-    home.py      opens the server's database, standalone or as a node
-    served.py    closes and reopens it while the server runs
-    member.py    its consensus, who may read and write here, and the members of the cluster
+    home.py          opens the server's database, standalone or as a node
+    served.py        closes and reopens it while the server runs
+    outdated.py      stops a server whose folder lacks what its cluster has
+    member.py        its consensus, who may read and write here, and the questions of nodes and administrators
+    membership.py    which nodes vote, and who leaves
+    gossip.py        addresses and conditions (condition.py), which the nodes tell each other
+    status.py        the cluster as one node sees it; figures.py and operations.py show that over HTTP
+    relay.py         forwards HTTP to the leader
 """

@@ -30,6 +30,7 @@ class Condition(msgspec.Struct, frozen=True):
     free_bytes: int
     keys_ns: int = 0                     # mtime and content of its key file
     keys: bytes = b""
+    committed: int = 0                   # the timestamp of its newest visible commit; 0 from older versions
 
 
 class Conditions:
@@ -40,17 +41,18 @@ class Conditions:
         self._reserve_bytes = reserve_bytes
         self._others: dict[int, tuple[float, float, Condition]] = {}         # (heard at, how far it is ahead, ...)
 
-    def own(self) -> Condition:
+    def own(self, committed: int) -> Condition:
         file = self._secrets / keys.FILE_NAME
         changed_ns, data = (file.stat().st_mtime_ns, file.read_bytes()) if file.exists() else (0, b"")
-        return Condition(now(), free_bytes(self._directory), changed_ns, data)
+        return Condition(now(), free_bytes(self._directory), changed_ns, data, committed)
 
-    def learn(self, replica: int, data: bytes) -> None:
+    def learn(self, replica: int, data: bytes) -> Condition:
         """Record the condition that another node has packed."""
         condition = msgspec.msgpack.decode(data, type=Condition)
         self._others[replica] = time.monotonic(), condition.clock - now(), condition
         if keys.adopt(self._secrets, condition.keys, condition.keys_ns):
             log.info("keys", extra={"facts": {"from_node": replica}})
+        return condition
 
     def better(self, voters: Iterable[int]) -> tuple[int, str]:
         """Who should lead instead of this node, and why; (0, ""): nobody."""

@@ -19,22 +19,22 @@ class ClusterFigures:
 
     def collect(self) -> Iterable[Metric]:
         status, times = self._member.seen(), self._member.node.commit_times
-        leads = status["survives"] is not None
+        leads = status.survives is not None
         for name, meaning, value in (
-                ("term", "Elections that this node knows of", status["term"]),
+                ("term", "Elections that this node knows of", status.term),
                 ("leads", "1: this node leads", int(leads)),
-                ("has_leader", "1: this node knows a leader", int(status["leader"] is not None)),
-                ("voters", "Nodes that vote", sum(node["role"] != "learner" for node in status["nodes"]))):
+                ("has_leader", "1: this node knows a leader", int(status.leader is not None)),
+                ("voters", "Nodes that vote", sum(node.role != "learner" for node in status.nodes))):
             yield GaugeMetricFamily(f"phantomdb_cluster_{name}", meaning, value)
-        if leads:
-            yield GaugeMetricFamily("phantomdb_cluster_survives", "How many more nodes may fail", status["survives"])
+        if status.survives is not None:
+            yield GaugeMetricFamily("phantomdb_cluster_survives", "How many more nodes may fail", status.survives)
             alive = GaugeMetricFamily("phantomdb_cluster_node_alive", "1: the node answers the leader", labels=["node"])
             lag = GaugeMetricFamily("phantomdb_cluster_node_lag_seconds",
                                     "How much older its newest commit is than the leader's", labels=["node"])
-            for node in status["nodes"]:
-                alive.add_metric([str(node["node"])], int(node["is_alive"]))
-                if node["lag_s"] is not None:
-                    lag.add_metric([str(node["node"])], node["lag_s"])
+            for node in status.nodes:
+                alive.add_metric([str(node.node)], int(node.is_alive))
+                if node.lag_s is not None:
+                    lag.add_metric([str(node.node)], node.lag_s)
             yield from (alive, lag)
         bounds = [*map(str, BOUNDS_S), "+Inf"]
         yield HistogramMetricFamily(

@@ -4,21 +4,28 @@ from __future__ import annotations
 import logging
 import os
 import threading
+import time
 from contextlib import suppress
-from hmac import compare_digest
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
+
+import msgspec
 
 from phantomdb.core.database import Database
 from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.core.storage.file_names import CURRENT, NODE
 from phantomdb.server.callers import is_loopback
+from phantomdb.server.cluster import outdated
+from phantomdb.server.cluster.condition import Condition
 from phantomdb.server.cluster.served import ServedDatabase, advice_for_damage
+from phantomdb.server.keys import FILE_NAME, Key
+from phantomdb.server.keys import read as read_keys
 from phantomdb.server.listening import listen
 
 if TYPE_CHECKING:
     from phantomdb.cluster.identity import Identity
     from phantomdb.core.options import Options
+    from phantomdb.core.storage.term import Term
     from phantomdb.protocol.servers import Target
     from phantomdb.server.cluster.member import Member
 
@@ -81,6 +88,8 @@ class Home(ServedDatabase):
         self.certificate, self._addresses = certificate, addresses
         self.member: Member | None = None
         self._others: Target | None = None                   # the nodes that --join names
+        self._held_until = 0.0                               # see hold()
+        outdated.require_unmarked(self.directory, joins=join is not None)
         identity = self._identity(join)
         if identity is None:
             self.database = Database(directory, options)
@@ -155,11 +164,27 @@ class Home(ServedDatabase):
 
     # ---------------------------------------------------------------- for clients and other nodes
 
-    def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0) -> None:
+    def hold(self) -> None:
+        """Called when the server first listens at an address that it may have had before. If it needs nobody's vote,
+        its clients wait for a moment, in which a cluster can say that the folder is outdated."""
+        if self.member is None or self.member.needs_no_vote:
+            self._held_until = time.monotonic() + outdated.HOLD_S
+
+    def _require_sound(self) -> None:
+        if self._held_until:
+            time.sleep(max(0.0, self._held_until - time.monotonic()))
+            self._held_until = 0.0
+        if self.failure is not None:
+            raise NotLeader("this server is ending; its log says why")
+
+    def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0) -> Term | None:
         """Called before any read or write for a client. With `reads_anywhere` a follower may answer, if it lags by at
-        most `max_staleness_s`. Raises NotLeader."""
-        if self.member is not None:
-            self.member.require(reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s)
+        most `max_staleness_s`. The result is the term in which this node leads a cluster, if it does. Raises
+        NotLeader."""
+        self._require_sound()
+        if self.member is None:
+            return None
+        return self.member.require(reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s)
 
     def named(self, error: NotLeader) -> NotLeader:
         """The error with the leader's address, for a client that tried to write on a follower."""
@@ -170,24 +195,43 @@ class Home(ServedDatabase):
         return None if self.member is None else self.member.near_leader()
 
     def is_node(self, what: str, arguments: tuple[Any, ...]) -> bool:
-        """Whether this is a request for the nodes' addresses that comes from a node of this cluster."""
-        return (self.member is not None and what == "places" and bool(arguments)
-                and compare_digest(str(arguments[0]).encode(), self.member.identity.cluster.encode()))
+        """Whether this is one of the questions that nodes ask each other, from a node of this cluster. A server that
+        stands alone knows no cluster, and believes a node that has one of its keys."""
+        if self.member is not None:
+            return self.member.is_node(what, arguments)
+        try:
+            theirs = msgspec.msgpack.decode(arguments[3], type=Condition).keys if what == "places" else b""
+            return bool({*msgspec.json.decode(theirs, type=list[Key])} & {*read_keys(self.secrets / FILE_NAME)})
+        except (IndexError, TypeError, ValueError):
+            return False
 
     def asked(self, what: str, arguments: list[Any]) -> Any:
         """Answer the request of a node or an administrator. NotLeader means: retry, or ask the leader."""
         if self.member is not None:
             return self.member.asked(what, arguments)
+        if what == "places":
+            self._asked_by_node(*arguments[1:3])
         if what != "invite":
             raise InvalidArgument("this server stands alone; phantomdb serve DIR --join makes another one its follower")
         if not self._addresses.client:
             raise InvalidArgument("this server has no --node-port, so no other node can join it")
+        self._require_sound()
         require_peer(self._addresses.peer)
         with self._changed:
             is_first, self._is_moving = not self._is_moving, True
         if is_first:
             threading.Thread(target=self.move, args=(self._become_first,), name="phantomdb-move", daemon=True).start()
         raise NotLeader("this server is becoming the first node of its cluster; try again")
+
+    def _asked_by_node(self, asker: int, data: bytes) -> None:
+        """End this standalone server if the asker's cluster has a node at both of its addresses."""
+        from phantomdb.cluster.identity import Location
+        locations = {location.replica: location for location in msgspec.msgpack.decode(data, type=list[Location])}
+        own = [replica for replica, location in locations.items() if replica != asker
+               and (location.peer, location.client) == (self._addresses.peer, self._addresses.client)]
+        if own and asker in locations and self.failure is None:
+            self.fail(outdated.mark(self.directory, max(own), locations[asker].client,
+                                    outdated.has_data(self.database)))
 
     def _become_first(self) -> None:
         from phantomdb.cluster.identity import Identity, new_keys

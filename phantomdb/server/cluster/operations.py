@@ -10,32 +10,8 @@ from starlette.responses import Response
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.query.session_state import require
 from phantomdb.core.roles import Role
+from phantomdb.server.cluster.status import Status
 from phantomdb.server.operations import Call, HttpOperation, json_response
-
-
-class Node(msgspec.Struct):
-    """`silent_s`: time since its last answer. `lag_s`: how much older its newest commit is than the leader's. `format`:
-    the newest format that it reads."""
-
-    node: int
-    address: str | None
-    http: str | None
-    format: int | None
-    role: str
-    is_alive: bool
-    silent_s: float | None
-    lag_s: float | None
-
-
-class Status(msgspec.Struct):
-    """`survives`: how many more nodes may fail; null: nobody leads. A server that stands alone has no nodes."""
-
-    cluster: str | None
-    term: int
-    leader: int | None
-    survives: int | None
-    format: int
-    nodes: list[Node]
 
 
 class TransferRequest(msgspec.Struct, forbid_unknown_fields=True):
@@ -55,7 +31,7 @@ async def _ask(call: Call[Any], least: Role, what: str, *arguments: Any) -> Any:
     if home is None or home.member is None:
         if what != "status":
             raise InvalidArgument("this server stands alone: there is no other node")
-        return {"cluster": None, "term": 0, "leader": None, "survives": None, "format": 1, "nodes": []}
+        return Status(None, 0, None, None, 1, [])
     return await asyncio.to_thread(home.asked, what, list(arguments))
 
 

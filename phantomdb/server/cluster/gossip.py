@@ -1,0 +1,123 @@
+"""Addresses and conditions, which each node exchanges with one other node every second.
+
+Each exchange has a thread of its own, since a node that hangs or a name that does not resolve takes seconds to fail. A
+node that seems lost is asked ten times a second, so that a server which takes its place without its data learns of the
+cluster before it answers a client (outdated.py).
+"""
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Any
+
+from phantomdb.cluster.identity import packed
+from phantomdb.core.errors import PhantomError
+from phantomdb.protocol.errors import NodeRemoved
+from phantomdb.protocol.questions import ask_once, nodes_at
+from phantomdb.server.cluster import outdated
+from phantomdb.server.cluster.condition import Conditions
+from phantomdb.server.cluster.condition import packed as packed_condition
+from phantomdb.server.node.gate import SECRET_FILE, public_of, secret_of
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.identity import Identity
+    from phantomdb.cluster.node import Node
+    from phantomdb.server.cluster.served import ServedDatabase
+
+EXCHANGE_S = 1.0
+RESERVE_SEGMENTS = 2                     # log segments for which a leader's disk should have room
+
+
+class Gossip:
+    """Owns the changes of `identity`, and calls `learned` after a change of addresses. Any thread may call its
+    methods, except that only one calls tick() and exchange()."""
+
+    def __init__(self, served: ServedDatabase, identity: Identity, node: Node, learned: Callable[[], object]) -> None:
+        self._served, self._identity, self._node, self._learned = served, identity, node, learned
+        self.conditions = Conditions(identity.replica, served.directory, served.secrets,
+                                     RESERVE_SEGMENTS * served.database.options.log_segment_bytes)
+        self._mutex = threading.Lock()                       # guards the identity and `_is_closed`
+        self._is_closed = False
+        self._running: dict[str, threading.Thread] = {}      # by address
+        self._turn, self._next_s = 0, 0.0
+
+    def close(self) -> None:
+        """Exchanges that still wait have no effect any more."""
+        with self._mutex:
+            self._is_closed = True
+
+    def others(self) -> dict[int, str]:
+        """The addresses of the other nodes, without those that were removed."""
+        members = self._node.raft.members
+        return {location.replica: location.client for location in list(self._identity.locations.values())
+                if location.replica != self._identity.replica and not members.is_gone(location.replica)}
+
+    def ask(self, address: str, what: str, *arguments: Any) -> Any:
+        """Ask another node as one of the cluster. All nodes share one key for encrypted connections."""
+        if self._identity.keys is not None:
+            address = f"phantomdb://{address}?server={public_of(secret_of(self._served.secrets / SECRET_FILE))}"
+        return ask_once(nodes_at(address), what, self._identity.cluster, *arguments)
+
+    def tick(self, now: float) -> None:
+        others, raft = self.others(), self._node.raft
+        leading = raft.leading
+        due = [address for replica, address in others.items() if not raft.leader or (
+            leading is not None and (peer := leading.peers.get(replica)) is not None and peer.is_lost)]
+        if others and now >= self._next_s:
+            self._turn, self._next_s = self._turn + 1, now + EXCHANGE_S
+            due.append([*others.values()][self._turn % len(others)])
+        self.exchange(due)
+
+    def exchange(self, addresses: Iterable[str], wait_s: float = 0) -> None:
+        """Begin an exchange with each address that has none under way, and wait up to `wait_s` for all."""
+        self._running = {address: thread for address, thread in self._running.items() if thread.is_alive()}
+        for address in {*addresses} - self._running.keys():
+            self._running[address] = threading.Thread(target=self._exchange, args=(address,), name="phantomdb-gossip",
+                                                      daemon=True)
+            self._running[address].start()
+        deadline = time.monotonic() + wait_s
+        for thread in self._running.values() if wait_s else ():
+            thread.join(max(0.0, deadline - time.monotonic()))
+
+    def _exchange(self, address: str) -> None:
+        try:
+            self._hear(*self.ask(address, "places", *self._own()))
+        except NodeRemoved as error:
+            if not self._is_closed:
+                self._served.fail(error)
+        except (PhantomError, OSError, ValueError):          # it is down or incompatible, or a disk is full
+            pass
+
+    def answer(self, replica: int, locations: bytes, condition: bytes) -> tuple[int, bytes, bytes]:
+        """The other side of an exchange. Raises NodeRemoved."""
+        if self._node.raft.has_removed(replica):
+            raise NodeRemoved
+        self._hear(replica, locations, condition)
+        return self._own()
+
+    def _own(self) -> tuple[int, bytes, bytes]:
+        """Removed nodes are left out: a server at such an address owes the cluster nothing."""
+        identity, raft = self._identity, self._node.raft
+        locations = [location for location in list(identity.locations.values())
+                     if location.replica == identity.replica or not raft.has_removed(location.replica)]
+        condition = self.conditions.own(self._node.log.replica.committed)
+        return identity.replica, packed(locations), packed_condition(condition)
+
+    def _hear(self, replica: int, locations: bytes, data: bytes) -> None:
+        if self._is_closed:
+            return
+        self.learn(locations)
+        condition, members = self.conditions.learn(replica, data), self._node.raft.members
+        # Nothing is committed without the only voter, so it has every commit unless its folder went back.
+        if members.voting == (self._identity.replica,) and condition.committed > self._node.log.last:
+            other = self._identity.locations[replica].client
+            self._served.fail(outdated.mark(self._served.directory, self._identity.replica, other, has_writes=True))
+
+    def learn(self, data: bytes) -> None:
+        """Merge another node's list of addresses."""
+        with self._mutex:
+            if self._is_closed or not self._identity.learn(data):
+                return
+            self._identity.write(self._served.directory)
+        self._learned()

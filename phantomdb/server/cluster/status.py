@@ -1,0 +1,78 @@
+"""The cluster as one node sees it. A follower knows little about the others."""
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Literal
+
+import msgspec
+
+from phantomdb.server.cluster.membership import lag_ms
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.identity import Identity
+    from phantomdb.cluster.raft import Raft
+
+Problem = Literal["catching_up", "went_back", "differs", "disagrees"]
+
+
+class Node(msgspec.Struct):
+    """`silent_s`: time since its last answer. `lag_s`: how much older its newest commit is than the leader's. `format`:
+    the newest format that it reads. `problem`: catching_up, it takes no new commits yet; went_back, it has lost commits
+    and gets them again; differs, its data is not the majority's and is being replaced; disagrees, nodes have different
+    data and none has a majority. `compared_s`: time since all its data was last found equal to the others'."""
+
+    node: int
+    address: str | None
+    http: str | None
+    format: int | None
+    role: str
+    is_alive: bool
+    silent_s: float | None
+    lag_s: float | None
+    problem: Problem | None = None
+    compared_s: float | None = None
+
+
+class Status(msgspec.Struct):
+    """`survives`: how many more nodes may fail; null: nobody leads. A server that stands alone has no nodes."""
+
+    cluster: str | None
+    term: int
+    leader: int | None
+    survives: int | None
+    format: int
+    nodes: list[Node]
+
+
+def seen(identity: Identity, problems: Mapping[int, Problem], compared_at: Mapping[int, float], raft: Raft, now: float
+         ) -> Status:
+    """For Node.call(). `problems`: those that consensus does not know of."""
+    members, leading = raft.members, raft.leading
+    nodes = [_node(replica, identity, raft, now) for replica in members.all]
+    for node in nodes:
+        node.problem = problems.get(node.node, node.problem)
+        node.compared_s = round(now - compared_at[node.node], 1) if leading and node.node in compared_at else None
+    sound = [node for node in nodes if node.node in members.voters and node.is_alive
+             and node.problem in (None, "disagrees")]
+    survives = len(sound) - (len(members.voters) // 2 + 1) if leading else None
+    return Status(identity.cluster[:8], raft.term, raft.leader or None, survives, members.format, nodes)
+
+
+def _node(replica: int, identity: Identity, raft: Raft, now: float) -> Node:
+    location, leading = identity.locations.get(replica), raft.leading
+    node = Node(replica, location and location.client, location and location.http, location and location.format,
+                "voter" if replica in raft.members.voting else "learner", False, None, None)
+    if replica == raft.replica:
+        node.is_alive, node.silent_s = True, 0.0
+        node.problem = "went_back" if raft.is_recovering else None
+        if leading:
+            node.role, node.lag_s = "leader", 0.0
+    elif leading:
+        peer = leading.peers[replica]
+        if peer.round:                                       # a new leader has not heard of all yet
+            node.silent_s = round(now - peer.answered, 1)
+            node.is_alive = now - peer.answered <= raft.settings.election_max_s
+        node.lag_s = lag_ms(raft, peer.match) / 1000 if peer.match else None
+        if node.is_alive:
+            node.problem = "went_back" if peer.is_recovering else None if peer.streaming else "catching_up"
+    return node
