@@ -21,6 +21,7 @@ from phantomdb.core.storage.file_names import ARRIVING, CURRENT, FORMAT, LEAVING
 from phantomdb.core.storage.manifest import Manifest
 from phantomdb.core.storage.replacement import replace_database
 from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store_files import as_file_system
 
 KEY = "KEY"                          # in `arriving`: which checkpoint it is
 UNFINISHED = ".part"
@@ -110,7 +111,7 @@ class IncomingCheckpoint:
     """Implements cluster.checkpoints.CheckpointTarget. Completely received files survive a restart."""
 
     def __init__(self, files: FileSystem, directory: str) -> None:
-        self._files, self._directory = files, directory
+        self._files, self._directory = as_file_system(files), directory      # its own: it outlives the store
         self._folder = os.path.join(directory, ARRIVING)
         self._expected: tuple[File, ...] = ()
         self._open: tuple[int, modes.File, int] | None = None    # (file number, file, bytes written)
