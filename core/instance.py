@@ -78,7 +78,7 @@ class Instance:
             if self._queries is None:
                 self.store.check_usable()
                 from phantomdb.core.query.engine import QueryEngine
-                self._queries = QueryEngine(self.store)
+                self._queries = QueryEngine(self.store, self.session)
             return self._queries
 
     def session(self, name: str = "main", user: str = "phantomdb", role: Role = Role.ADMIN) -> Session:

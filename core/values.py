@@ -23,6 +23,7 @@ from __future__ import annotations
 
 import datetime
 import sys
+from collections.abc import Sequence
 from decimal import Decimal
 from enum import IntEnum
 from importlib import import_module
@@ -157,6 +158,18 @@ class Enumeration:
 
 
 @dataclass(frozen=True, slots=True)
+class Composite:
+    """The fields of a row that is one value (core/query/values/records.py). CREATE TYPE name AS (fields) makes a
+    catalog object of it. The rows of a table or view have its id and name, and other rows the id 0."""
+
+    id: int
+    schema: int
+    name: str
+    names: tuple[str, ...]
+    types: tuple[Type, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class Type:
     """A kind and its parameters. Use the constants and functions below."""
 
@@ -170,6 +183,7 @@ class Type:
     parts: tuple[Type, ...] = ()         # row
     enumeration: Enumeration | None = None               # text: one of its labels
     form: str = ""                       # text: "bit", "timetz", "inet", ...; core/query/values/forms.py
+    composite: Composite | None = None   # text of the form "record": its fields
 
     @property
     def is_number(self) -> bool:
@@ -183,6 +197,8 @@ class Type:
         """As PostgreSQL spells it."""
         if self.enumeration is not None:
             return self.enumeration.name
+        if self.composite is not None:
+            return self.composite.name
         if self.form:
             return self._shown_form()
         match self.kind:
@@ -271,6 +287,15 @@ def char(length: int) -> Type:
 
 def enumerated(enumeration: Enumeration) -> Type:
     return Type(Kind.TEXT, enumeration=enumeration)
+
+
+def composed(composite: Composite) -> Type:
+    return Type(Kind.TEXT, form="record", composite=composite)
+
+
+def record(names: Sequence[str], types: Sequence[Type]) -> Type:
+    """The composite type of rows that belong to no table or type."""
+    return composed(Composite(0, 0, "record", tuple(names), tuple(types)))
 
 
 def array(element: Type) -> Type:

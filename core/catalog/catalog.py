@@ -43,7 +43,7 @@ from phantomdb.core.query.errors import (
     UndefinedTable,
     WrongObjectType,
 )
-from phantomdb.core.values import Enumeration
+from phantomdb.core.values import Composite, Enumeration
 
 Relation = Table | View | SequenceObject
 R = TypeVar("R", Table, View, SequenceObject)
@@ -68,11 +68,12 @@ class Catalog:
     """Use the methods below for look-ups. `objects`: by id; never modify it. `new_id`: returns an id that no object has
     had or will have."""
 
-    __slots__ = ("_names", "_users", "new_id", "objects", "stored_version", "version")
+    __slots__ = ("_functions", "_names", "_users", "new_id", "objects", "stored_version", "version")
 
     def __init__(self, objects: Iterable[CatalogObject] = IMPLIED.values(), version: int = 0,
                  new_id: Callable[[], int] = _no_ids) -> None:
         self.version, self.stored_version, self.new_id = version, version, new_id
+        self._functions: dict[_Name, list[Function]] | None = None       # made on first use
         items = list(objects)
         self.objects = PersistentMap((item.id, item) for item in items)
         names: dict[_Name, int] = {}
@@ -124,6 +125,16 @@ class Catalog:
             raise UndefinedObject(f"domain {number} does not exist")
         return item
 
+    def composite(self, number: int) -> Composite | None:
+        """A composite type, or the type of the rows of a table or view."""
+        item = self.objects.get(number)
+        if isinstance(item, Table):
+            return Composite(item.id, item.schema, item.name, tuple([column.name for column in item.columns]),
+                             tuple([column.type for column in item.columns]))
+        if isinstance(item, View):
+            return Composite(item.id, item.schema, item.name, item.column_names, item.column_types)
+        return item if isinstance(item, Composite) else None
+
     def schema_by_id(self, number: int) -> Schema:
         """UndefinedSchema."""
         schema = self.objects.get(number)
@@ -159,6 +170,11 @@ class Catalog:
         """The first enumeration of that name."""
         candidates = (self.objects.get(self._names.get((schema, name), 0)) for schema in path)
         return next((item for item in candidates if isinstance(item, Enumeration)), None)
+
+    def find_composite(self, path: Sequence[int], name: str) -> Composite | None:
+        """The first composite type of that name, which may be that of the rows of a table or view."""
+        candidates = (self.composite(self._names.get((schema, name), 0)) for schema in path)
+        return next((item for item in candidates if item is not None and item.name == name), None)
 
     def find_domain(self, path: Sequence[int], name: str) -> Domain | None:
         """The first domain of that name."""
@@ -206,7 +222,18 @@ class Catalog:
 
     def functions(self, schema: int, name: str = "") -> list[Function]:
         """The functions of one name, or all."""
-        return [item for item in self._members(schema) if isinstance(item, Function) and name in ("", item.name)]
+        if not name:
+            return [item for item in self._members(schema) if isinstance(item, Function)]
+        if self._functions is None:                          # each call of a built-in function asks, too
+            functions: dict[_Name, list[Function]] = {}
+            for item in self.objects.values():
+                if isinstance(item, Function):
+                    functions.setdefault((item.schema, item.name), []).append(item)
+            self._functions = functions
+        return list(self._functions.get((schema, name), ()))
+
+    def composites(self, schema: int) -> list[Composite]:
+        return [item for item in self._members(schema) if isinstance(item, Composite)]
 
     def _members(self, where: int) -> list[CatalogObject]:
         return sorted((item for item in self.objects.values() if _where(item) == where), key=lambda item: item.name)
@@ -259,6 +286,7 @@ class Catalog:
         old = self.objects.get(number)
         after = Catalog.__new__(Catalog)
         after.new_id = self.new_id
+        after._functions = None if isinstance(item or old, Function) else self._functions
         after.version = after.stored_version = next_version(self.version)
         after._names, after._users = self._names, self._users
         names, old_names = _names_of(item), _names_of(old)
@@ -323,7 +351,7 @@ def _raise_duplicate(item: CatalogObject | None, taken: _Name) -> None:
         raise DuplicateSchema(f'schema "{name}" already exists')
     if isinstance(item, Database):
         raise DuplicateObject(f'database "{name}" already exists')
-    if isinstance(item, Enumeration | Domain):
+    if isinstance(item, Enumeration | Composite | Domain):
         raise DuplicateObject(f'type "{name}" already exists')
     if isinstance(item, Function):
         raise DuplicateFunction(f'function "{item.name}" already exists with same argument types')

@@ -140,9 +140,9 @@ def drop_schema(catalog: Catalog, schema: int, cascade: bool = False) -> Change:
     """DependentObjects: the schema is not empty."""
     of = catalog.schema_by_id(schema)
     inside, types, domains = catalog.relations(schema), catalog.enumerations(schema), catalog.domains(schema)
-    functions = catalog.functions(schema)
+    functions, composites = catalog.functions(schema), catalog.composites(schema)
     require_cascade(cascade, f"schema {of.name}", [*map(describe, inside),
-                                                   *(f"type {item.name}" for item in types),
+                                                   *(f"type {item.name}" for item in (*types, *composites)),
                                                    *(f"domain {item.name}" for item in domains),
                                                    *(f"function {item.signature}" for item in functions)])
     change = drop_relations(catalog, [item.id for item in inside], cascade=True)
@@ -151,8 +151,8 @@ def drop_schema(catalog: Catalog, schema: int, cascade: bool = False) -> Change:
         from phantomdb.core.catalog.enumerations import drop_enumeration
         change = drop_enumeration(catalog, item, cascade=True)
         catalog, work = change.catalog, (*work, *change.work)
-    for function in functions:
-        catalog = catalog.without(function.id)
+    for member in (*functions, *composites):
+        catalog = catalog.without(member.id)
     for domain in domains:
         from phantomdb.core.catalog.domains import drop_domain
         change = drop_domain(catalog, domain, cascade=True)
@@ -342,8 +342,8 @@ def create_view(catalog: Catalog, schema: int, definition: ViewDefinition, or_re
     over: list[View] = []
     if old is not None:
         _check_replacement(old, view)
-        over = _views_over(catalog, old.id)
-        if view.id in depends_on or any(item.id in depends_on for item in over):
+        over = views_over(catalog, old.id)
+        if view.id in depends_on or any(item.id in depends_on and catalog.get(item.id) is item for item in over):
             raise InvalidDefinition(f'view "{view.name}" would depend on itself', table=view.name)
     return Change(catalog.with_object(view), tuple(RebindView(item.id) for item in over), view.id)
 
@@ -361,17 +361,16 @@ def _check_replacement(old: View, view: View) -> None:
                                     table=view.name)
 
 
-def _views_over(catalog: Catalog, number: int) -> list[View]:
+def views_over(catalog: Catalog, number: int) -> list[View]:
     """All views over a view, directly or not; each comes after those it depends on."""
     views: dict[int, View] = {}
     waiting = [number]
     while waiting:
         for view in catalog.dependents(waiting.pop(0)):
-            if not isinstance(catalog.get(view.id), View):       # REFRESH binds a materialized view again
-                continue
             views.pop(view.id, None)                             # move it behind the view that has led to it now
             views[view.id] = view
-            waiting.append(view.id)
+            if isinstance(catalog.get(view.id), View):           # what is over a materialized one reads its table
+                waiting.append(view.id)
     return list(views.values())
 
 

@@ -49,8 +49,8 @@ def _for_column(domain: int, check: Check, column: Column) -> Check:
         return plan.Column(part.type, column.id, column.name) if isinstance(part, plan.Column) and (
             part.id == VALUE_ID) else part
 
-    return Check(f"{column.id} {check.name}", StoredExpression(
-        check.condition.text, transform(check.condition.bound, of_column)), domain)
+    return Check(f"{column.id} {check.name}", check.condition.changed(lambda bound: transform(bound, of_column)),
+                 domain)
 
 
 # -------------------------------------------------------------------- changes

@@ -1,7 +1,7 @@
 """The objects of the catalog: immutable values with ids that are never reused.
 
     Database --< Schema --< Table --< Column, Index, Check, ForeignKey
-                        --< View, Sequence, Domain, Function, Enumeration (values.py)
+                        --< View, Sequence, Domain, Function; Enumeration, Composite (values.py)
 
 The catalog stores an expression (default, check, generated column, index, predicate) twice: `text`, as the user wrote
 it, for display, and `bound`, the plan's expression over column ids (core/query/plan.py), for execution. So renaming a
@@ -9,11 +9,12 @@ column changes no expression, and core needs no parser.
 """
 from __future__ import annotations
 
+from collections.abc import Callable
 from enum import StrEnum
 
 from phantomdb.core._ext.dataclass import dataclass, field, replace
 from phantomdb.core.query.plan import Expression, Query
-from phantomdb.core.values import Enumeration, Type
+from phantomdb.core.values import Composite, Enumeration, Type
 
 # Names that exist in every database.
 DEFAULT_DATABASE = "main"
@@ -27,10 +28,15 @@ FLEXIBLE_FIELDS = "_fields"
 
 @dataclass(frozen=True, slots=True)
 class StoredExpression:
-    """The columns of the table appear in `bound` as plan.Column with the stored column's id."""
+    """The columns of the table appear in `bound` as plan.Column with the stored column's id. If users' functions were
+    inlined into it, `with_calls` is the expression before that: it is inlined again when one of them is replaced."""
 
     text: str
     bound: Expression
+    with_calls: Expression | None = None
+
+    def changed(self, change: Callable[[Expression], Expression]) -> StoredExpression:
+        return StoredExpression(self.text, change(self.bound), self.with_calls and change(self.with_calls))
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,8 +168,8 @@ OLD, OPERATION = 1 << 40, 1 << 41
 
 @dataclass(frozen=True, slots=True)
 class Trigger:
-    """CREATE TRIGGER. A function that only sets columns of the new row is compiled into `steps`, which the writer of
-    rows takes. The block of any other runs (`is_block`)."""
+    """CREATE TRIGGER. Its function runs for each row or statement (`is_block`). Release 799e944 stored `steps`
+    instead for a function that only sets columns of the new row."""
 
     name: str
     function: int                                        # id of the function with its body
@@ -178,6 +184,8 @@ class Trigger:
     for_statement: bool = False                          # once for all rows
     columns: tuple[int, ...] = ()                        # UPDATE OF
     arguments: tuple[str, ...] = ()                      # TG_ARGV
+    on_truncate: bool = False
+    is_enabled: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -203,6 +211,7 @@ class Table:
     references: tuple[Reference, ...] = ()
     materialized: View | None = None                     # the query that REFRESH runs to fill it; its id is the table's
     triggers: tuple[Trigger, ...] = ()
+    is_populated: bool = True                            # False: a materialized view WITH NO DATA
 
     def column(self, name: str) -> Column | None:
         return next((column for column in self.columns if column.name == name), None)
@@ -281,12 +290,14 @@ class FunctionParameter:
     name: str
     type: Type
     default: StoredExpression | None = None
+    domain: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Function:
-    """CREATE FUNCTION and CREATE PROCEDURE. `text`: the one query that a call becomes; "" where the `block` runs.
-    `columns`: those of its result, if they have names: TABLE (...), OUT."""
+    """CREATE FUNCTION and CREATE PROCEDURE. `text`: the body, in `language`. `parameters`: those that a call passes;
+    `columns`: OUT, INOUT and TABLE (...). Release 799e944 stored no language: its body is `block` if there is one, and
+    `columns` may be those of a table whose rows it returns."""
 
     id: int
     schema: int
@@ -297,19 +308,27 @@ class Function:
     columns: tuple[tuple[str, Type], ...] = ()
     is_set: bool = False                                 # SETOF, TABLE: returns any number of rows
     is_strict: bool = False                              # returns NULL if an argument is NULL
-    is_trigger: bool = False                             # RETURNS trigger; `text` is a block in PL/pgSQL
+    is_trigger: bool = False                             # RETURNS trigger
     block: str = ""                                      # in PL/pgSQL
     is_procedure: bool = False                           # for CALL
     has_outputs: bool = False                            # `columns` are variables of the block: OUT, TABLE (...)
     volatility: str = "volatile"                         # as declared: an index wants "immutable"
+    language: str = ""                                   # "sql" or "plpgsql"
+    modes: str = ""                                      # of all parameters in order: i(n), o(ut), b(oth), v(ariadic)
+    domains: tuple[int | None, ...] = ()                 # of `columns`, or else of the result
+    settings: tuple[tuple[str, str], ...] = ()           # SET: (name, value) for the time of a call
 
     @property
     def signature(self) -> str:
         """Identifies the function: several may share a name and differ in the types of their arguments."""
         return f"{self.name}({', '.join(str(parameter.type) for parameter in self.parameters)})"
 
+    @property
+    def is_variadic(self) -> bool:
+        return "v" in self.modes
 
-CatalogObject = Database | Schema | Table | View | Sequence | Enumeration | Domain | Function
+
+CatalogObject = Database | Schema | Table | View | Sequence | Enumeration | Composite | Domain | Function
 
 
 @dataclass(frozen=True, slots=True)

@@ -137,7 +137,8 @@ def _routines(context: VirtualContext) -> Iterator[Row]:
                    "routine_schema": schema.name, "routine_name": item.name,
                    "routine_type": "PROCEDURE" if item.is_procedure else "FUNCTION",
                    "data_type": None if item.is_procedure else shown, "routine_definition": item.block or item.text,
-                   "external_language": "PLPGSQL" if item.block or item.is_trigger else "SQL",
+                   "external_language": item.language.upper() or (
+                       "PLPGSQL" if item.block or item.is_trigger else "SQL"),
                    "is_deterministic": "YES" if item.volatility == "immutable" else "NO"}
 
 

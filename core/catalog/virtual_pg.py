@@ -85,6 +85,10 @@ def _types(context: VirtualContext) -> Iterator[Row]:
         row = enumeration_row(item)
         yield {"oid": row.oid, "typname": row.name, "typnamespace": item.schema, "typlen": row.length,
                "typcategory": row.category, "typdelim": ",", "typtype": "e", "typbyval": True}
+    for schema in o.schemas(context.catalog, context.database):
+        for composite in context.catalog.composites(schema.id):
+            yield {"oid": composite.id, "typname": composite.name, "typnamespace": schema.id, "typlen": -1,
+                   "typcategory": "C", "typdelim": ",", "typtype": "c"}
     for row in TYPES.values():
         yield {"oid": row.oid, "typname": row.name, "typlen": row.length, "typcategory": row.category, "typdelim": ",",
                "typtype": "p" if row.category in "PX" else "b", "typelem": row.element, "typarray": row.array,
@@ -254,7 +258,8 @@ def _triggers(context: VirtualContext) -> Iterator[Row]:
             yield {"oid": o.hashed_oid("trigger", item.id, trigger.name), "tgrelid": item.id, "tgname": trigger.name,
                    "tgfoid": trigger.function, "tgtype": (
                        (not trigger.for_statement) + 2 * (not trigger.is_after) + 4 * trigger.on_insert
-                       + 8 * trigger.on_delete + 16 * trigger.on_update),
+                       + 8 * trigger.on_delete + 16 * trigger.on_update + 32 * trigger.on_truncate),
+                   "tgenabled": "O" if trigger.is_enabled else "D",
                    "tgattr": list(trigger.columns), "tgnargs": len(trigger.arguments)}
 
 

@@ -34,6 +34,7 @@ _BASE = (
     TypeRow(1186, "interval", 1187, 16, "T", "interval"), TypeRow(1700, "numeric", 1231, -1, "N", "numeric"),
     TypeRow(2205, "regclass", 2210, 4, "N", "regclass"), TypeRow(2206, "regtype", 2211, 4, "N", "regtype"),
     TypeRow(2276, "any", 0, 4, "P", '"any"'), TypeRow(2278, "void", 0, 4, "P", "void"),
+    TypeRow(2249, "record", 2287, -1, "P", "record"),
     TypeRow(1266, "timetz", 1270, 12, "D", "time with time zone"), TypeRow(1560, "bit", 1561, -1, "V", "bit"),
     TypeRow(1562, "varbit", 1563, -1, "V", "bit varying"), TypeRow(2950, "uuid", 2951, 16, "U", "uuid"),
     TypeRow(3802, "jsonb", 3807, -1, "U", "jsonb"), TypeRow(869, "inet", 1041, -1, "I", "inet"),
@@ -48,7 +49,8 @@ _OIDS = {Kind.NULL: 705, Kind.BOOL: 16, Kind.DECIMAL: 1700, Kind.BYTES: 17, Kind
          Kind.TIMESTAMP: 1114, Kind.TIMESTAMPTZ: 1184, Kind.INTERVAL: 1186, Kind.UUID: 2950, Kind.JSON: 3802,
          Kind.ANY: 2276}
 _MOMENTS = {1083: Kind.TIME, 1114: Kind.TIMESTAMP, 1184: Kind.TIMESTAMPTZ}
-_FORMS = {1266: "timetz", 1560: "bit", 1562: "varbit", 869: "inet", 650: "cidr", 829: "macaddr", 2278: "void"}
+_FORMS = {1266: "timetz", 1560: "bit", 1562: "varbit", 869: "inet", 650: "cidr", 829: "macaddr", 2278: "void",
+          2249: "record"}
 _MODIFIER_HEADER = 4                     # PostgreSQL includes the value's length word
 
 

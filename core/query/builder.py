@@ -11,11 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from decimal import Decimal
-from typing import NoReturn
+from typing import NamedTuple, NoReturn
 
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import (
-    CannotCoerce, DatatypeMismatch, FeatureNotSupported, UndefinedFunction, UndefinedParameter,
+    CannotCoerce, DatatypeMismatch, FeatureNotSupported, UndefinedColumn, UndefinedFunction, UndefinedParameter,
 )
 from phantomdb.core.query.functions.registry import FunctionKind, Resolved, resolve
 from phantomdb.core.query.values import coercion
@@ -67,6 +67,13 @@ def _is_list(expression: plan.Expression, target: Type) -> bool:
     return isinstance(expression, plan.Parameter) and expression.type.kind is Kind.ARRAY and target.kind is Kind.JSON
 
 
+class RowParts(NamedTuple):
+    """The fields of a value of a composite type, and the condition that it is NULL as a whole."""
+
+    fields: Sequence[plan.Expression]
+    is_null: plan.Expression
+
+
 class Builder:
     """Builds the plan of one statement, and numbers its columns."""
 
@@ -76,6 +83,7 @@ class Builder:
         self.mismatches: Mapping[tuple[str, ...], int] = {}  # how often a field had a value of another type, by path
         self.is_kept = False                                 # the plan is cached for later statements
         self._last_column = 0
+        self._rows: dict[plan.Expression, RowParts] = {}     # what row() has made them of
 
     # ---------------------------------------------------------------- leaves
 
@@ -225,7 +233,47 @@ class Builder:
 
     def ordered(self, keys: Sequence[plan.SortKey]) -> tuple[plan.SortKey, ...]:
         """The keys of ORDER BY as the executors sort them: by rank, where a type has one."""
-        return tuple([plan.SortKey(self.rank(key.expression), key.is_descending, key.nulls_first) for key in keys])
+        ordered: list[plan.SortKey] = []
+        for key in keys:
+            value, is_descending = key.expression, key.is_descending
+            if value.type.composite is None:
+                ordered.append(plan.SortKey(self.rank(value), is_descending, key.nulls_first))
+                continue
+            fields, is_null = self.parts(value)
+            ordered += self.ordered([plan.SortKey(is_null, key.nulls_first, key.nulls_first), *[
+                plan.SortKey(self.settle(field), is_descending, is_descending) for field in fields]])
+        return tuple(ordered)
+
+    def row(self, type_: Type, fields: Sequence[plan.Expression], is_null: plan.Expression = plan.FALSE
+            ) -> plan.Expression:
+        """The value of a composite type that has these fields."""
+        texts = []
+        for field in map(self.settle, fields):
+            text = self.cast(field, TEXT)
+            texts.append(self.call("left", [text, self.literal(1)]) if field.type == BOOL else text)
+        value: plan.Expression = plan.Call(type_, "record", (plan.Call(array(TEXT), "array", tuple(texts)),))
+        if is_null != plan.FALSE:
+            value = plan.Case(type_, ((is_null, plan.Literal(type_, None)),), value)
+        self._rows[value] = RowParts(fields, is_null)
+        return value
+
+    def field(self, value: plan.Expression, name: str) -> plan.Expression:
+        """A field of a value of a composite type. UndefinedColumn."""
+        row = value.type.composite
+        assert row is not None
+        if name not in row.names:
+            raise UndefinedColumn(f'column "{name}" not found in data type {row.name}', column=name)
+        return self.settle(self.parts(value).fields[row.names.index(name)])
+
+    def parts(self, value: plan.Expression) -> RowParts:
+        """The inverse of row(). Only a value that comes from elsewhere is taken apart when the plan runs."""
+        known = self._rows.get(value)
+        if known is not None:
+            return known
+        assert value.type.composite is not None
+        return RowParts([self.cast(plan.Call(TEXT, "record field", (value, plan.Literal(INT, position))), type_)
+                         for position, type_ in enumerate(value.type.composite.types)],
+                        plan.Call(BOOL, "is null", (value,)))
 
     def _resolved(self, name: str, arguments: Sequence[plan.Expression], position: int | None
                   ) -> tuple[list[plan.Expression], Resolved]:

@@ -18,6 +18,8 @@ from phantomdb.core.query.values.time_zones import zone_named
 if TYPE_CHECKING:
     from random import Random
 
+    from phantomdb.core.values import Type
+
 POSTGRESQL_VERSION = "15.0"              # the version whose rules we follow, which clients check
 
 
@@ -59,10 +61,14 @@ class Locks(Protocol):
 
 
 class Routines(Protocol):
-    """Runs functions whose blocks run statements."""
+    """Runs the functions that users define."""
 
-    def call(self, function: int, arguments: Sequence[Any], may_write: bool) -> Any:
-        """The function's result; a list of rows if it returns a set."""
+    @property
+    def trigger_depth(self) -> int: ...
+
+    def call(self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
+             ) -> Any:
+        """The function's value; with `columns`, the list of its rows, which have these types."""
 
 
 class Configuration(Protocol):

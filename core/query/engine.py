@@ -9,15 +9,18 @@ import contextlib
 import threading
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from weakref import WeakMethod
 
 from phantomdb.core import machine
 from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA
 from phantomdb.core.catalog.upkeep import needs_upkeep
+from phantomdb.core.errors import DatabaseClosed
 from phantomdb.core.query.errors import UndefinedTable
 from phantomdb.core.tables.rows import TableStore
 
 if TYPE_CHECKING:
     from phantomdb.core.query.planning.figures import FiguresCache
+    from phantomdb.core.query.session_routines import CallingSession, DetachedRoutines
     from phantomdb.core.query.vector.column_cache import ColumnCache
     from phantomdb.core.query.vector.executor import VectorExecutor
     from phantomdb.core.query.workspace import Workspace
@@ -50,7 +53,9 @@ class _Part(Generic[T]):
 class QueryEngine:
     """Created on first use; all threads may share it."""
 
-    def __init__(self, store: LocalStore) -> None:
+    def __init__(self, store: LocalStore, open_session: Callable[[str], CallingSession] | None = None) -> None:
+        """`open_session`: a method of the database, which the engine does not keep open."""
+        self._open_session = None if open_session is None else WeakMethod(open_session)
         self.store, self.transaction_bytes = store, store.transaction_bytes
         self.tables = TableStore(store)
         self.parts_lock = threading.RLock()
@@ -81,7 +86,18 @@ class QueryEngine:
     def upkeep(self) -> Upkeep:
         """Starts with this process's first definition, or at once if the database has work pending."""
         from phantomdb.core.tables.upkeep import Upkeep
-        return Upkeep(self.tables)
+        return Upkeep(self.tables, self.detached_routines)
+
+    def detached_routines(self) -> DetachedRoutines:
+        """Runs users' functions for work that has no session."""
+        from phantomdb.core.query.session_routines import DetachedRoutines
+        return DetachedRoutines(self._new_session, lambda: self.tables.catalogs.as_of(0))
+
+    def _new_session(self, database: str) -> CallingSession:
+        open_session = self._open_session and self._open_session()
+        if open_session is None:
+            raise DatabaseClosed
+        return open_session(database)
 
     def existing(self, part: str) -> Any:
         """One of the lazy parts above; None if it has not been created."""

@@ -104,6 +104,7 @@ class RaisedException(QueryError):
     """RAISE."""
 
     code, sqlstate = "raise_exception", "P0001"
+    hint: str | None = None
 
 
 class RowNotWanted(RaisedException):
@@ -121,6 +122,14 @@ class TooManyRows(QueryError):
 class NoReturn(QueryError):
     code, sqlstate = "function_executed_no_return_statement", "2F005"
     advice = "control reached end of function without RETURN"
+
+
+class NoActiveHandler(QueryError):
+    code, sqlstate = "stacked_diagnostics_accessed_without_active_handler", "0Z002"
+
+
+class ConstantAssigned(QueryError):
+    code, sqlstate = "error_in_assignment", "22005"
 
 
 class AssertFailure(QueryError):

@@ -239,7 +239,17 @@ class LiveResult:
                 self._mismatches[error.label] += 1
                 self._bound = None
                 continue
-            return result.fetchall()
+            if session.read_inside is None or session.read_inside <= self._watched_inside:
+                return result.fetchall()
+            self._watch_inside(bound, session.read_inside)
+
+    def _watch_inside(self, bound: BoundQuery, relations: set[int]) -> None:
+        """Adds the tables that the query's functions have read. Any change of them may change the result."""
+        from phantomdb.core.query.planning.dependencies import Dependency, dependencies_of
+        self._watched_inside, catalog = frozenset(relations), self.session.catalog
+        tables = {table for relation in relations for table in catalog.tables_below(relation)}
+        self._unwatched = (*dependencies_of(bound.query, bound.parameters),
+                           *[Dependency(table, (), (), None) for table in sorted(tables)])
 
     def _plan(self, bound: BoundQuery) -> BoundQuery:
         query = bound.query
@@ -249,6 +259,8 @@ class LiveResult:
         from phantomdb.core.query.planning.dependencies import dependencies_of
         self._unwatched = dependencies_of(query, bound.parameters)
         self._bound = bound._replace(query=query)
+        self._watched_inside = frozenset[int]()
+        self.session.read_inside = set()
         return self._bound
 
     def _by_identity(self, rows: list[Row]) -> Rows:

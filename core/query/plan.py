@@ -563,6 +563,16 @@ class Steps:
 
 
 Statement = Query | Change | Steps
+ROUTINE_CALLS = ("call routine", "routine rows")             # of users' functions: functions/routines.py
+
+
+def called_routine(part: object) -> int | None:
+    """The id of the function that a Call or TableFunction calls; None: it is no call of a user's function."""
+    if isinstance(part, Call | TableFunction) and part.name in ROUTINE_CALLS:
+        function = part.arguments[0]
+        return function.value if isinstance(function, Literal) and isinstance(function.value, int) else None
+    return None
+
 
 TRUE = Literal(BOOL, True)
 FALSE = Literal(BOOL, False)

@@ -6,12 +6,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core._ext.rows.row_operators import TooManyRows
-from phantomdb.core.query import plan
+from phantomdb.core.query import context, plan
 from phantomdb.core.query.errors import FeatureNotSupported, NumericTooWide
+from phantomdb.core.query.planning.facts import ROUTINE, facts
 from phantomdb.core.query.result import Result, RowStream, result_of
 
 if TYPE_CHECKING:
@@ -81,7 +83,7 @@ class QueryExecutor:
             by_key: list[Row] | None = prepared.rows(rows.transaction.core, parameters, rows=rows, check=check)
             return by_key
         result: list[Row] | None = None
-        if only == "vector":
+        if only == "vector" and not facts(prepared.query.plan).traits & ROUTINE:
             return None
         row_plan = prepared.row_plan(is_forced=only == "row", is_own=self.profiles is not None)
         if row_plan is None and only == "row":
@@ -113,8 +115,9 @@ class QueryExecutor:
         if result is not None:
             return len(result)
         source = self._tables(rows, parameters)
-        profile = self.session.engine.vector.profile(prepared.query, parameters, source,
-                                                     cancel=self.session.cancellation)
+        with self._for_threads(prepared.query, rows):
+            profile = self.session.engine.vector.profile(prepared.query, parameters, source,
+                                                         cancel=self.session.cancellation)
         assert self.profiles is not None
         measured = Profile(query, 0, None, profile)
         self.profiles.append(measured)
@@ -132,8 +135,18 @@ class QueryExecutor:
     def vector(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
         """Runs a query in the vector executor, whatever its size."""
         source = self._tables(rows, parameters)
-        batches = self.session.engine.vector.run(query, parameters, source, cancel=self.session.cancellation)
+        with self._for_threads(query, rows):
+            batches = self.session.engine.vector.run(query, parameters, source, cancel=self.session.cancellation)
         return Result(query.names, tuple([column.type for column in query.columns]), None, batches, tag)
+
+    def _for_threads(self, query: plan.Query, rows: RowTransaction) -> AbstractContextManager[None]:
+        """The vector executor calls users' functions in its own threads, which cannot use the transaction.
+        FeatureNotSupported: they would miss what it has written."""
+        if not facts(query.plan).traits & ROUTINE:
+            return nullcontext()
+        if rows.transaction.core.write_count:
+            raise FeatureNotSupported("this query cannot call a user's function in a transaction that has written")
+        return context.use(replace(context.current(), routines=self.session.engine.detached_routines()))
 
     def _tables(self, rows: RowTransaction, parameters: Sequence[Any]) -> TransactionSource:
         """The tables that the vector executor may scan."""
@@ -149,8 +162,9 @@ class QueryExecutor:
             return use(result_of(query.names, [column.type for column in query.columns], result))
         source = self._tables(rows, parameters)
         try:
-            batches = self.session.engine.vector.run(
-                prepared.query, parameters, source, cancel=self.session.cancellation, is_streamed=True)
+            with self._for_threads(prepared.query, rows):
+                batches = self.session.engine.vector.run(
+                    prepared.query, parameters, source, cancel=self.session.cancellation, is_streamed=True)
         except NumericTooWide:
             result = self._exactly(prepared, rows, parameters)
             if result is None:

@@ -20,10 +20,12 @@ from phantomdb.core.query import context as statement_context
 from phantomdb.core.query import plan
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import (
-    InvalidSavepoint, InvalidTransactionState, ReadOnlyTransaction, StatementTooComplex, TransactionAborted,
+    InvalidSavepoint, InvalidTransactionState, QueryError, ReadOnlyTransaction, StatementTooComplex, TransactionAborted,
 )
 from phantomdb.core.query.execution import Executor
 from phantomdb.core.query.fast.prepared import PreparedQueries
+from phantomdb.core.query.planning.facts import WRITES, facts
+from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.session_services import SessionLocks, SessionSequences
 from phantomdb.core.query.session_routines import SessionRoutines
 from phantomdb.core.query.session_state import Cursor, OpenDatabase, SessionSettings, SessionState
@@ -40,6 +42,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 MAX_DEPTH = 30                           # of nested statements in triggers and functions
+MAX_REPEATS = 8                          # of a statement whose routines take other locks each time
 RETRY_TIMEOUT_S = 10.0                   # of a statement in a transaction of its own
 
 
@@ -83,18 +86,27 @@ class Session(SessionState):
         session.search_path = self.search_path
         return session
 
-    def inside(self, rows: RowTransaction) -> Session:
-        """A session for statements nested in the running one. StatementTooComplex: they are nested too deeply."""
+    def nested(self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool) -> T:
+        """Calls `function`, whose statements run inside the running one, in the transaction of `rows`. They cannot end
+        it, and their errors do not fail it. StatementTooComplex: routines are nested too deeply."""
         if self.depth >= MAX_DEPTH:
             raise StatementTooComplex(f"stack depth limit exceeded: triggers and functions may be nested {MAX_DEPTH} "
                                       "deep")
-        inner = self.another()
-        inner._transaction, inner._owns_transaction, inner.rows = rows.transaction, False, rows
-        inner._temporary, inner._later, inner.depth = self._temporary, self._later, self.depth + 1
-        inner.sequence_values, inner.advisory_holder = self.sequence_values, self.advisory_holder
-        inner.within, inner.is_read_only = self.cancellation or self.within, self.is_read_only
-        rows.routines = SessionRoutines(inner, rows)
-        return inner
+        before = self._transaction, self.rows, self._owns_transaction, self.is_enclosed, self.is_read_only
+        if self._transaction is None and self.settings.get("default_transaction_read_only") == "on":
+            self.is_read_only = True
+        self._transaction, self.rows, self._owns_transaction = rows.transaction, rows, False
+        self.is_enclosed = self.is_enclosed or is_enclosed
+        self.depth += 1
+        try:
+            return function()
+        finally:
+            self.depth -= 1
+            self._transaction, self.rows, self._owns_transaction, self.is_enclosed, self.is_read_only = before
+
+    def run_routine(self, function: Callable[[], T]) -> T:
+        """Runs DO or CALL: one statement, whose own statements see what is committed when each begins."""
+        return self.run(lambda rows: self.nested(rows, function, is_enclosed=False), writes=False, uses_rows=False)
 
     def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         rows = super().rows_of(transaction)
@@ -188,18 +200,18 @@ class Session(SessionState):
     def _end(self, is_committed: bool = False) -> None:
         if is_committed and self.rows is not None:
             self._keep_temporary(self.rows.catalog)
-        settings = self._settings_after if is_committed else self._settings_before
-        if settings is not None:
-            self._set_state(settings)
-        self._settings_before = self._settings_after = None
+        self._end_settings(is_committed)
         self._transaction = self.rows = None
         self.is_failed = False
         self._savepoints.clear()
         self._later.clear()
         self.is_read_only = False
         if self.cursors:
-            self.cursors = {name: cursor for name, cursor in self.cursors.items() if cursor.outlives(is_committed)}
+            self._end_cursors(is_committed)
         self.release_locks(are_local=True)
+
+    def _end_cursors(self, is_committed: bool) -> None:
+        self.cursors = {name: cursor for name, cursor in self.cursors.items() if cursor.outlives(is_committed)}
 
     def savepoint(self, name: str) -> None:
         transaction, rows = self._require()
@@ -246,16 +258,19 @@ class Session(SessionState):
             self.is_failed = self._transaction is not None and self._owns_transaction
             raise
 
-    def run(self, function: Callable[[RowTransaction], T], *, writes: bool = True) -> T:
-        """Calls `function` with the rows of the open transaction, or of a new one that is then committed."""
+    def run(self, function: Callable[[RowTransaction], T], *, writes: bool = True, uses_rows: bool = True) -> T:
+        """Calls `function` with the rows of the open transaction, or of a new one that is then committed. `uses_rows`
+        False: only the routines that it calls read or write any."""
         if writes and not self.may_write:
             self.require(Role.WRITER, "change rows")
+        if self.depth:                                       # the timeout is that of the outermost statement
+            return self._run_inside(function, writes, uses_rows)
         before, self.cancellation = self.cancellation, Cancellation(self.statement_timeout_s, self.within)
         check, thread.check = thread.check, self.cancellation.check
         try:
             self.cancellation.check()
             if self._transaction is not None:
-                return self._run_inside(function, writes)
+                return self._run_inside(function, writes, uses_rows)
             return self._run_alone(function, writes)
         finally:
             thread.check = check
@@ -264,7 +279,7 @@ class Session(SessionState):
             if self._transaction is None:
                 self.release_locks(are_local=True)
 
-    def _run_inside(self, function: Callable[[RowTransaction], T], writes: bool) -> T:
+    def _run_inside(self, function: Callable[[RowTransaction], T], writes: bool, uses_rows: bool) -> T:
         transaction, rows = self._require()
         if self.is_failed:
             raise TransactionAborted
@@ -273,9 +288,9 @@ class Session(SessionState):
         self.renew(rows)
         mark, catalog = transaction.core.mark(), rows.catalog
         try:
-            if transaction.settles and not self.depth:       # else the statement around it is settled as a whole
+            if transaction.settles and uses_rows and not self.is_enclosed:
                 return self._run_settled(function, transaction, rows)
-            with self._context(rows):
+            with self.context(rows):
                 return function(rows)
         except BaseException as error:
             self.is_failed = self._owns_transaction and not isinstance(error, (StalePlan, FieldMismatch))
@@ -289,15 +304,27 @@ class Session(SessionState):
     def _run_settled(self, function: Callable[[RowTransaction], T], transaction: KeyTransaction, rows: RowTransaction
                      ) -> T:
         """Runs a statement at "read committed": repeats it on a newer snapshot until nothing it read has changed."""
-        mark, catalog, build_count = transaction.core.mark(), rows.catalog, len(self._later)
+        mark, catalog = transaction.core.mark(), rows.catalog
+        build_count, notice_count, repeats = len(self._later), len(self.notices), 0
+        self._locks_inside.clear()
         while True:
-            with self._context(rows):
-                result = function(rows)
-            if transaction.settle(timeout_s=self.lock_timeout_s):
+            self.is_enclosed, self._is_behind_lock = True, False
+            try:
+                with self.context(rows):
+                    result = function(rows)
+            except QueryError:
+                if not self._is_behind_lock or repeats == MAX_REPEATS:
+                    raise
+            finally:
+                self.is_enclosed = False
+            if self._is_behind_lock and repeats < MAX_REPEATS:
+                repeats += 1
+            elif transaction.settle(timeout_s=self.lock_timeout_s):
                 return result
             transaction.core.rollback_to(mark)
             self._set_catalog(rows, self._renewed(rows, catalog))
-            del self._later[build_count:]
+            del self._later[build_count:], self.notices[notice_count:]
+            transaction.core.renew()
             self.renew(rows)
             if self.cancellation is not None:
                 self.cancellation.check()
@@ -315,36 +342,47 @@ class Session(SessionState):
             raise ReadOnlyTransaction
         if self.commits is not None:
             self.commits.begin()
-        tries = Tries(RETRY_TIMEOUT_S)
+        tries, notice_count = Tries(RETRY_TIMEOUT_S), len(self.notices)
         while True:
             # A single statement that is retried after each conflict satisfies "read committed" at either level.
             transaction = self._database.transaction(
                 isolation="serializable" if self.default_isolation == "serializable" else "snapshot")
             rows = self.rows_of(transaction)
             self._later.clear()
+            self._is_alone = self.is_enclosed = True
+            is_committed = False
             try:
-                with self._context(rows):
+                with self.context(rows):
                     result = function(rows)
                     rows.check_deferred()
-                    if writes and self._temporary.at_commit:
+                    if self._temporary.at_commit and (writes or transaction.core.write_count):
                         self._end_temporary(rows)
-                if self.commits is not None and self.commits.take(
-                        transaction, is_all=not (self._later or self._temporary.are_used)):
-                    return result
-                transaction.commit()
+                is_deferred = self.commits is not None and self.commits.take(
+                    transaction, is_all=not (self._later or self._temporary.are_used))
+                if not is_deferred:
+                    transaction.commit()
+                is_committed = True
             except RetryableConflict as conflict:
                 transaction.rollback()
                 tries.wait(conflict, transaction)
+                del self.notices[notice_count:]
+                continue
             except BaseException:
                 transaction.rollback()
                 raise
-            else:
+            finally:
+                self._is_alone = self.is_enclosed = False
+                if self._settings_before is not None:
+                    self._end_settings(is_committed)
+                if self.cursors:
+                    self._end_cursors(is_committed)
+            if not is_deferred:
                 self._keep_temporary(rows.catalog)
                 later, self._later = self._later, []
                 self.build(later)
-                return result
+            return result
 
-    def _context(self, rows: RowTransaction) -> AbstractContextManager[None]:
+    def context(self, rows: RowTransaction) -> AbstractContextManager[None]:
         """now(), current_user and the like, for the duration of a statement."""
         return statement_context.use(statement_context.StatementContext(
             now=rows.now, timezone=self.settings.get("timezone", "UTC"), user=self.user, database=self.name,
@@ -369,7 +407,14 @@ class Session(SessionState):
                 rows.fence_all(used, writes=writes)
             return result
 
-        return self.run(work, writes=writes)
+        return self.run(work, writes=writes, uses_rows=self._uses_rows(statement))
+
+    def _uses_rows(self, statement: plan.Statement) -> bool:
+        """False for SELECT f(1) at "read committed": the function's statements may then each have a new snapshot."""
+        transaction = self._transaction
+        return not (transaction is not None and transaction.settles and isinstance(statement, plan.Query)
+                    and facts(statement.plan).traits & WRITES
+                    and not any(isinstance(part, plan.Scan) for part in walk(statement.plan)))
 
     def _run_first(self, statement: plan.Statement, parameters: Sequence[Any]) -> Result | None:
         """Runs a statement for the first time by its fast path (fast/statements.py); frontends make the later runs.
@@ -388,7 +433,7 @@ class Session(SessionState):
             _require_version(rows, version)
             return self.executor.stream(query, rows, parameters, use)
 
-        return self.run(work, writes=False)
+        return self.run(work, writes=False, uses_rows=self._uses_rows(query))
 
     def execute_many(self, statement: plan.Change | plan.Steps, parameters: Sequence[Sequence[Any]],
                      version: int | None = None) -> int:

@@ -1,29 +1,43 @@
-"""Runs statements inside a statement: the blocks of triggers and functions, which the SQL frontend interprets.
+"""Runs functions, procedures and triggers in the session that calls them. The SQL frontend interprets their bodies.
 
-They run in a session of their own, which shares the transaction, the role and the search path of the outer one.
+Their statements share all that the session has: its transaction, locks, settings and notices. At "read committed" a
+statement sees what is committed when it begins. That holds for those of a routine, too, unless it is *enclosed*: the
+statement around it reads or writes rows, so that the snapshot must not move. Then both are settled as one, and they run
+again if the routine has taken a lock that another transaction may have held since the snapshot.
 """
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-from threading import get_ident
-from typing import TYPE_CHECKING, Any, Protocol
+from collections.abc import Callable, Sequence
+from threading import local
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import ref
 
-from phantomdb.core.query.errors import FeatureNotSupported, ReadOnlyTransaction
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function
+from phantomdb.core.query import context
+from phantomdb.core.query.errors import FeatureNotSupported, ReadOnlyTransaction, UndefinedFunction
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Table, Trigger
     from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.core.values import Type
+
+T = TypeVar("T")
 
 
-class NestingSession(Protocol):
+class CallingSession(Protocol):
     """What routines need of a Session."""
 
     is_read_only: bool
+    trigger_depth: int
 
-    def inside(self, rows: RowTransaction) -> NestingSession: ...
+    @property
+    def search_path(self) -> tuple[str, ...]: ...
+    @search_path.setter
+    def search_path(self, path: tuple[str, ...]) -> None: ...
+    def nested(self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool) -> T: ...
+    def run(self, function: Callable[[RowTransaction], T], *, writes: bool = True) -> T: ...
     def frontend(self, name: str) -> Any: ...
 
 
@@ -31,40 +45,75 @@ class SessionRoutines:
     """Runs routines for one session and one transaction. `rows` refers to this object, so the references back are weak:
     in a cycle, a forgotten transaction would keep its snapshot and locks until the garbage collector runs."""
 
-    def __init__(self, session: NestingSession, rows: RowTransaction) -> None:
-        self._session, self._rows = ref(session), ref(rows)
-        self._thread = get_ident()
+    __slots__ = ("_rows", "_session")
 
-    @contextmanager
-    def _inside(self) -> Iterator[NestingSession]:
-        """The inner session. While it runs, further triggers and functions are nested in it."""
-        outer, rows = self._session(), self._rows()
-        assert outer is not None and rows is not None        # one of their statements is running
-        before, session = rows.routines, outer.inside(rows)
-        try:
-            yield session
-        finally:
-            rows.routines = before
-            outer.frontend("sql").notices += session.frontend("sql").notices
+    def __init__(self, session: CallingSession, rows: RowTransaction) -> None:
+        self._session, self._rows = ref(session), ref(rows)
+
+    def _running(self) -> tuple[CallingSession, RowTransaction]:
+        session, rows = self._session(), self._rows()
+        assert session is not None and rows is not None      # one of their statements is running
+        return session, rows
+
+    @property
+    def trigger_depth(self) -> int:
+        return self._running()[0].trigger_depth
 
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Row | None:
         """The row that the trigger's function returns; None: NULL."""
-        with self._inside() as session:
-            returned: Row | None = session.frontend("sql").fire(table, trigger, operation, new, old)
+        session, rows = self._running()
+        session.trigger_depth += 1
+        try:
+            returned: Row | None = session.nested(
+                rows, lambda: session.frontend("sql").fire(table, trigger, operation, new, old), is_enclosed=True)
             return returned
+        finally:
+            session.trigger_depth -= 1
 
-    def call(self, function: int, arguments: Sequence[Any], may_write: bool) -> Any:
-        """Calls a function. FeatureNotSupported: it changes rows while a statement reads them, or the vector executor
-        calls it."""
-        if get_ident() != self._thread:
-            raise FeatureNotSupported("a function with a block in PL/pgSQL cannot be called in this query")
-        with self._inside() as session:
-            was_read_only = session.is_read_only
-            session.is_read_only = was_read_only or not may_write
-            try:
-                return session.frontend("sql").call(function, arguments)
-            except ReadOnlyTransaction:
-                if was_read_only:
-                    raise
-                raise FeatureNotSupported("a function that changes rows is called alone, SELECT f(...), not by a "
-                                          "statement that reads a table") from None
+    def call(self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
+             ) -> Any:
+        """See context.Routines. FeatureNotSupported: it changes rows, though it may not."""
+        session, rows = self._running()
+        called, was_read_only = _function(rows.catalog, function), session.is_read_only
+        session.is_read_only = was_read_only or not may_write
+        try:
+            return session.nested(rows, lambda: session.frontend("sql").call(called, arguments, columns),
+                                  is_enclosed=not may_write)
+        except ReadOnlyTransaction:
+            if was_read_only or may_write:
+                raise
+            why = f"it is {called.volatility.upper()}" if called.volatility != "volatile" else "not in this query"
+            raise FeatureNotSupported(f"function {called.name} may not change rows: {why}") from None
+        finally:
+            session.is_read_only = was_read_only
+
+
+class DetachedRoutines:
+    """Runs functions where no session can be used: for the upkeep of indexes, and in the threads of the vector
+    executor. They read what is committed, and change nothing. `open_session` takes the name of a database."""
+
+    trigger_depth = 0
+
+    def __init__(self, open_session: Callable[[str], CallingSession], catalog: Callable[[], Catalog]) -> None:
+        self._open_session, self._catalog = open_session, catalog
+        self._threads = local()
+
+    def call(self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
+             ) -> Any:
+        """See context.Routines."""
+        sessions: dict[int, CallingSession] = vars(self._threads).setdefault("sessions", {})
+        if function not in sessions:
+            catalog = self._catalog()
+            schema = catalog.schema_by_id(_function(catalog, function).schema)
+            session = sessions[function] = self._open_session(catalog.objects[schema.database].name)
+            session.search_path = tuple(dict.fromkeys((schema.name, *context.current().search_path, DEFAULT_SCHEMA)))
+        session = sessions[function]
+        return session.run(lambda rows: SessionRoutines(session, rows).call(function, arguments, False, columns),
+                           writes=False)
+
+
+def _function(catalog: Catalog, number: int) -> Function:
+    function = catalog.get(number)
+    if not isinstance(function, Function):
+        raise UndefinedFunction(f"function {number} does not exist")
+    return function

@@ -105,7 +105,8 @@ class SessionLocks:
                                  timeout_s=timeout_s, check=context.current().check)
         if waits and not is_taken:
             raise LockNotAvailable("canceling statement due to lock timeout")
-        session.refresh(self._rows)
+        if not session.refresh(self._rows) and is_taken and is_local:
+            session.note_lock(self._rows, numbers)
         return is_taken
 
     def give_back(self, numbers: tuple[int, ...], *, is_shared: bool) -> bool:

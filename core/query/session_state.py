@@ -89,10 +89,17 @@ class SessionState:
         self.is_read_only = False
         self.cancellation: Cancellation | None = None        # of the statement that runs
         self.within: Cancellation | None = None              # of the request that the statements belong to
-        self.depth = 0                                       # how many statements this session is nested in
+        self.notices: list[str] = []                         # since the frontend has last cleared them
+        # Of routines (session_routines.py):
+        self.depth = self.trigger_depth = 0                  # how many are running, one inside another
+        self.is_enclosed = False                             # the snapshot of a running statement must not move
+        self.read_inside: set[int] | None = None             # collects the relations that they name
+        self._locks_inside: set[Hashable] = set()            # taken by enclosed ones in the tries of a statement
+        self._is_behind_lock = False                         # ... one of them after the snapshot of this try
         self._transaction: KeyTransaction | None = None
         self.rows: RowTransaction | None = None               # of the open transaction
         self._stored_version = 0                             # of the catalog in the store that it sees
+        self._is_alone = False                               # a statement runs in a transaction of its own
         self.is_failed = False                               # a statement failed: only a rollback is possible
         self.cursors: dict[str, Cursor] = {}
         self._settings_before: SessionSettings | None = None             # at BEGIN; None: they are unchanged
@@ -131,7 +138,7 @@ class SessionState:
     def configure(self, change: Callable[[], None], *, is_local: bool = False) -> None:
         """Calls `change`, which changes settings of this session. A rollback undoes it. A local change is undone by a
         commit, too, and has no effect outside a transaction."""
-        if self._transaction is None:
+        if self._transaction is None and not self._is_alone:
             if not is_local:
                 change()
             return
@@ -146,6 +153,13 @@ class SessionState:
             change()
             self._settings_after = self._state()
             self._set_state(now)
+
+    def _end_settings(self, is_committed: bool) -> None:
+        """Undoes the changes of settings that do not outlast the transaction."""
+        settings = self._settings_after if is_committed else self._settings_before
+        if settings is not None:
+            self._set_state(settings)
+        self._settings_before = self._settings_after = None
 
     def _state(self) -> SessionSettings:
         return SessionSettings(dict(self.settings), self.search_path, self.statement_timeout_s, self.default_isolation,
@@ -190,6 +204,19 @@ class SessionState:
         if (locks := self.advisory_holder.locks) is not None:
             locks.release_all(self.advisory_holder.number, are_local=are_local)
 
+    def note_lock(self, rows: RowTransaction, key: Hashable) -> None:
+        """Called when a statement has taken a lock for its transaction. At "read committed" an enclosed routine must
+        then see what the previous holder has committed, which its snapshot may lack."""
+        if not (self.depth and self.is_enclosed):
+            return
+        transaction = rows.transaction
+        if not transaction.settles:
+            if self._is_alone and self.default_isolation == "read committed":
+                transaction.core.track_reads(True)           # the statement runs again if they have changed
+        elif key not in self._locks_inside:
+            self._locks_inside.add(key)
+            self._is_behind_lock |= transaction.snapshot_timestamp < self.engine.store.engine.visible_timestamp
+
     def _require(self) -> tuple[KeyTransaction, RowTransaction]:
         if self._transaction is None or self.rows is None:
             raise InvalidTransactionState("there is no transaction in progress")
@@ -227,7 +254,7 @@ class SessionState:
 
     def renew(self, rows: RowTransaction) -> None:
         """Called before a statement: at "read committed" it moves the snapshot to the newest commit."""
-        if rows.transaction.settles and not self.depth:
+        if rows.transaction.settles and not self.is_enclosed:
             if rows.transaction.is_holding and rows.transaction.core.settle():       # what was read without a statement
                 raise RetryableConflict
             rows.transaction.core.renew()
@@ -236,7 +263,7 @@ class SessionState:
 
     def _renewed(self, rows: RowTransaction, catalog: Catalog) -> Catalog:
         """This transaction's `catalog`, with the changes that others have committed since it was read."""
-        if not rows.transaction.settles or self.depth:
+        if not rows.transaction.settles or self.is_enclosed:
             return catalog
         stored = self.engine.tables.catalogs.at(rows.transaction)
         if stored.version == self._stored_version == catalog.stored_version:

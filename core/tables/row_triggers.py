@@ -1,7 +1,7 @@
 """The triggers of a table, as the writer of its rows calls them.
 
-    CompiledTrigger    a function that only sets columns of the new row: expressions, and jumps between them
-    BlockTrigger       any other: its block in PL/pgSQL runs in the session that writes
+    BlockTrigger       its function runs in the session that writes
+    CompiledTrigger    as release 799e944 stored a function that only sets columns: expressions, and jumps between them
 """
 from __future__ import annotations
 
@@ -82,6 +82,12 @@ class BlockTrigger:
         return routines.fire(self.table, trigger, operation, None if new is None else tuple(new),
                              None if old is None else tuple(old))
 
+    def fire_once(self, routines: Routines | None, operation: str) -> None:
+        """FOR EACH STATEMENT."""
+        if routines is not None and (self._condition is None or self._condition(
+                [*[None] * (2 * len(self.table.columns)), operation]) is True):
+            routines.fire(self.table, self.trigger, operation, None, None)
+
     def change(self, row: list[Any], old: Sequence[Any] | None, routines: Routines | None) -> None:
         """BEFORE INSERT OR UPDATE. SkippedRow: the function returns NULL."""
         returned = self.fire(routines, row, old)
@@ -99,15 +105,30 @@ def triggers_of(table: Table, positions: Mapping[int, int]) -> tuple[Triggers, t
     read the new row, the old row, and the name of the operation."""
     if not table.triggers:
         return (), (), ()
-    width = len(table.columns)
-    inputs = {**positions, **{OLD + number: width + position for number, position in positions.items()},
-              OPERATION: 2 * width}
-    triggers = sorted(table.triggers, key=lambda trigger: trigger.name)
+    inputs = _inputs(positions)
+    triggers = [trigger for trigger in _enabled(table) if trigger.on_insert or trigger.on_update or trigger.on_delete]
     return (tuple([BlockTrigger(table, trigger, inputs) if trigger.is_block else _of_steps(trigger, inputs)
                    for trigger in triggers if not trigger.is_after and (trigger.on_insert or trigger.on_update)]),
             tuple([BlockTrigger(table, trigger, inputs) for trigger in triggers
                    if trigger.on_delete and not trigger.is_after]),
             tuple([BlockTrigger(table, trigger, inputs) for trigger in triggers if trigger.is_after]))
+
+
+def fire_for_truncate(table: Table, routines: Routines | None, *, is_after: bool) -> None:
+    inputs = _inputs({column.id: position for position, column in enumerate(table.columns)})
+    for trigger in _enabled(table):
+        if trigger.on_truncate and trigger.is_after is is_after:
+            BlockTrigger(table, trigger, inputs).fire_once(routines, "TRUNCATE")
+
+
+def _enabled(table: Table) -> list[Trigger]:
+    return sorted([trigger for trigger in table.triggers if trigger.is_enabled], key=lambda trigger: trigger.name)
+
+
+def _inputs(positions: Mapping[int, int]) -> dict[int, int]:
+    width = len(positions)
+    return {**positions, **{OLD + number: width + position for number, position in positions.items()},
+            OPERATION: 2 * width}
 
 
 def _of_steps(trigger: Trigger, inputs: Mapping[int, int]) -> CompiledTrigger:

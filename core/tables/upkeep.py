@@ -26,6 +26,7 @@ from phantomdb.core.catalog.keys import CATALOG_PREFIX, UPKEEP, after
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.work import BuildIndex
 from phantomdb.core.errors import DatabaseClosed, SnapshotTooOld
+from phantomdb.core.query import context
 from phantomdb.core.query.errors import UniqueViolation
 from phantomdb.core.tables.sweep import Swept, sweep_table
 from phantomdb.core.tables.temporary import left_ids, remove_left
@@ -46,8 +47,9 @@ class Upkeep:
     """Created before the first definition, so any unfinished work found at that point is from an earlier process. A
     node of a cluster looks for unfinished work in resume() instead."""
 
-    def __init__(self, tables: TableStore) -> None:
-        self._tables = tables
+    def __init__(self, tables: TableStore, routines: Callable[[], context.Routines | None] = lambda: None) -> None:
+        """`routines`: what runs the functions that indexes call."""
+        self._tables, self._routines = tables, routines
         self._condition = threading.Condition()                  # guards the fields below
         self._is_stopped = False
         self._waiting: list[BuildIndex] = []
@@ -100,7 +102,8 @@ class Upkeep:
         keys = KeySpace(self._tables.store.engine, CATALOG_PREFIX)
         total = Swept()
         for key, _ in keys.scan(UPKEEP, after(UPKEEP)):
-            swept = sweep_table(self._tables, int.from_bytes(key[1:], "big"), check)
+            with self._context():
+                swept = sweep_table(self._tables, int.from_bytes(key[1:], "big"), check)
             total = total.plus(swept)
             with self._condition:                                # every sweep counts kept rows again
                 self._swept = Swept(self._swept.removed + swept.removed, total.kept)
@@ -176,6 +179,9 @@ class Upkeep:
                 self._waiting.remove(item)
         return True
 
+    def _context(self) -> context.use:
+        return context.use(context.StatementContext(routines=self._routines()))
+
     def _build(self, item: BuildIndex, check: Callable[[], None] = lambda: None) -> None:
         def progress(rows: int) -> None:
             self._running[item] = rows
@@ -183,7 +189,8 @@ class Upkeep:
         with self._condition:
             self._running[item] = 0
         try:
-            build_index(self._tables, item.table, item.index, progress, check)
+            with self._context():
+                build_index(self._tables, item.table, item.index, progress, check)
         finally:
             with self._condition:
                 self._running.pop(item, None)

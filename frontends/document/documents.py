@@ -146,7 +146,8 @@ class Documents:
         """Replaces a document by another with the same _id; False: they are equal."""
         raise NotImplementedError
 
-    def remove(self, match: Match) -> None:
+    def remove(self, match: Match) -> bool:
+        """False: a trigger has kept it."""
         raise NotImplementedError
 
     def insert_all(self, documents: Sequence[Mapping[str, Any]]) -> list[Any]:
@@ -263,17 +264,20 @@ class RowDocuments(Documents):
             return False
         self.validate(document, validates, match.document)
         with translated(self.table, document):
-            self.writer.update(match.row_key, row, self.table.row(document, row))
+            if self.writer.update(match.row_key, row, self.table.row(document, row)) is None:
+                return False                                 # a trigger has kept the old row
         self._written = [document, *self._written[:1]]
         self.changed_count += 1
         return True
 
-    def remove(self, match: Match) -> None:
+    def remove(self, match: Match) -> bool:
         row = self._row(match)
         if row is not None:
             with translated(self.table):
-                self.writer.delete(match.row_key, row)
+                if not self.writer.delete(match.row_key, row):
+                    return False
             self.changed_count += 1
+        return True
 
     def _row(self, match: Match) -> Row | None:
         """The current row of a match; None: it was removed meanwhile."""
@@ -407,10 +411,11 @@ class PlainDocuments(Documents):
         self.changed_count += changed
         return changed == 1
 
-    def remove(self, match: Match) -> None:
+    def remove(self, match: Match) -> bool:
         if not self.plain.delete(self.core, match.row_key, match.data):
             raise NotPlain
         self.changed_count += 1
+        return True
 
 
 def documents_of(session: Session, rows: RowTransaction, table: Table) -> Documents:

@@ -142,7 +142,10 @@ class Delete:
         limit = 0 if self.is_many else 1
         for match in documents.read(among, self.filter) if among is not None else find_matches(
                 documents, self.source, self.filter, self.collation, self.sort, limit, self.hint):
-            documents.remove(match)
+            if not documents.remove(match):
+                if self.is_many:
+                    continue
+                break
             outcome.removed += 1
             if not self.is_many:
                 document = match.document

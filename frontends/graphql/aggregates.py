@@ -17,6 +17,7 @@ from graphql import FieldNode, GraphQLArgument, GraphQLField, GraphQLInt, GraphQ
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.wire.json_writer import ConvertedShape
 from phantomdb.core.query import plan
+from phantomdb.core.query.planning.rewrite import outputs
 from phantomdb.core.values import INT
 from phantomdb.frontends.graphql.aggregate_functions import FUNCTIONS, result_types, type_kind
 from phantomdb.frontends.graphql.compiler import (
@@ -101,6 +102,8 @@ class AggregateField(SchemaField):
         node = target.node()
         node = plan.Aggregate(node if test is None else plan.Filter(node, test), tuple(groups.keys.values()),
                               tuple(groups.aggregates.values()))
+        if groups.rows.items:
+            node = plan.Project(node, (*[plan.Item(column, column) for column in outputs(node)], *groups.rows.items))
         if self.is_grouped:
             node = node if having is None else plan.Filter(node, having)
             node = plan.Sort(node, builder.ordered(order)) if order else node

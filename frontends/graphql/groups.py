@@ -34,14 +34,19 @@ class Groups:
             self.keys[item.name] = plan.Item(self.builder.column(value.type, item.name), value)
         return self.keys[item.name].column
 
-    def aggregate(self, function: str, name: str) -> plan.Column:
+    def aggregate(self, function: str, name: str) -> plan.Expression:
+        item = self.source.entity.attributes[name] if name else None
+        value = None if item is None else self._argument(function, item)
+        # the labels of an enumeration have an order of their own
+        argument = value and self.builder.rank(value) if function in ("min", "max") else value
         if (function, name) not in self.aggregates:
-            arguments = [self._argument(function, self.source.entity.attributes[name])] if name else []
+            arguments = [] if argument is None else [argument]
             call = self.builder.aggregate("count" if function == "countDistinct" else function, arguments,
                                           is_distinct=function == "countDistinct")
             self.aggregates[function, name] = plan.Item(
                 self.builder.column(call.type, f"{function} {name}".rstrip()), call)
-        return self.aggregates[function, name].column
+        column = self.aggregates[function, name].column
+        return column if value is None or argument is value else self.builder.labelled(column, value.type)
 
     def _argument(self, function: str, item: Attribute) -> plan.Expression:
         value = self.source.value(item)
@@ -53,14 +58,14 @@ class Groups:
     def object(self, type_: GraphQLObjectType, nodes: Sequence[FieldNode]) -> ObjectShape:
         members: list[tuple[str, int, int, JsonShape, bool]] = []
         compiler = self.source.compiler
-        self.rows.output_index(self.aggregate("count", ""))
+        self._output(self.aggregate("count", ""))
         for name, fields in compiler.collect_subfields(type_, nodes).items():
             with compiler.meter.field({}):
                 what = fields[0].name.value
                 if what == "__typename":
                     members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{type_.name}"'), False))
                 elif what == "count":
-                    index = self.rows.output_index(self.aggregate("count", ""))
+                    index = self._output(self.aggregate("count", ""))
                     members.append((name, index, WHOLE_ROW, _COUNT, False))
                 else:
                     members.append((name, WHOLE_ROW, WHOLE_ROW, self._values(what, type_, fields), False))
@@ -82,8 +87,11 @@ class Groups:
                 shape = loose_shape_of(item.type if function == "key" else result_type(function, item) or item.type)
                 if function == "sum" and item.type.kind is Kind.INT:
                     shape = ConvertedShape(_without_zeros, shape, True)
-            members.append((name, self.rows.output_index(column), WHOLE_ROW, shape, True))
+            members.append((name, self._output(column), WHOLE_ROW, shape, True))
         return ObjectShape(members)
+
+    def _output(self, value: plan.Expression) -> int:
+        return self.rows.output_index(value if isinstance(value, plan.Column) else self.rows.computed(value, "label"))
 
     def having(self, conditions: Mapping[str, Any] | None) -> plan.Expression | None:
         terms: list[plan.Expression | None] = []
@@ -101,7 +109,7 @@ class Groups:
 
     def order(self, orders: Sequence[Any]) -> list[plan.SortKey]:
         """The order of orderBy, then that of the keys."""
-        keys: dict[int, plan.SortKey] = {}
+        keys: dict[plan.Expression, plan.SortKey] = {}
         for item in orders:
             [(function, value)] = item.items()
             name = ""
@@ -109,9 +117,9 @@ class Groups:
                 [(name, value)] = value.items()
             column = self.key(self.source.entity.attributes[name]) if function == "key" else (
                 self.aggregate(function, name))
-            keys.setdefault(column.id, plan.SortKey(column, *value))
+            keys.setdefault(column, plan.SortKey(column, *value))
         for key in self.keys.values():
-            keys.setdefault(key.column.id, plan.SortKey(key.column))
+            keys.setdefault(key.column, plan.SortKey(key.column))
         return list(keys.values())
 
 

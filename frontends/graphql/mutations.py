@@ -140,7 +140,8 @@ class CompiledMutation:
             case "update":
                 keys = writer.update(entity, [row[0] for row in rows], arguments["set"])
             case _:
-                writer.delete(entity, [row[0] for row in rows])
+                kept = writer.delete(entity, [row[0] for row in rows])
+                rows = [row for row in rows if row[0] not in kept]
         keys = writer.finish(entity, keys)
         if self.returned is not None:
             rows = session.executor.by_keys(self.returned, run.rows, [*run.parameters, keys])

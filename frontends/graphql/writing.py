@@ -108,10 +108,13 @@ class MutationWriter:
             old = None if key is None else self._run.rows.get(writer.layout, key)
             if key is None or old is None:
                 row = writer.insert(_changed(entity, values)(None))
-                assert row is not None
+                if row is None:
+                    raise RowNotWanted(table=entity.table.name)
                 written.append((writer.last_key(row), row))
             elif (row := writer.update(key, old, _changed(entity, values)(old))) is not None:
                 written.append((_key_after(writer, key, row), row))
+            elif all(key != earlier for earlier, _ in written):
+                raise RowNotWanted(table=entity.table.name)
             else:
                 raise GraphQLError("two of the rows have the same key")
             before.append(old)
@@ -156,13 +159,13 @@ class MutationWriter:
             self._write_related(entity, changes, old, row)
         return [key for key, _, _ in updated]
 
-    def delete(self, entity: Entity, keys: Sequence[bytes]) -> None:
+    def delete(self, entity: Entity, keys: Sequence[bytes]) -> set[bytes]:
+        """Returns the keys of the rows that a trigger has kept."""
         writer = self._statement.writer(entity.table.id)
-        for key in keys:
-            old = self._run.rows.get(writer.layout, key)
-            if old is not None:
-                writer.delete(key, old)
-        self._note(entity, len(keys))
+        kept = {key for key in keys
+                if (old := self._run.rows.get(writer.layout, key)) is not None and not writer.delete(key, old)}
+        self._note(entity, len(keys) - len(kept))
+        return kept
 
     # ---------------------------------------------------------------- relations of existing rows
 

@@ -24,18 +24,21 @@ from phantomdb.core.query.result import Result, RowStream
 from phantomdb.core.query.session import StalePlan
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql import parse
+from phantomdb.frontends.sql.binders import BaseQueryBinder
 from phantomdb.frontends.sql.collections import CollectionFields
 from phantomdb.frontends.sql.names import Names
 from phantomdb.frontends.sql.parameters import (
-    PLAIN, Parameters, are_among, equal_parameters, fast_key, is_wide, parameter_types, parameter_values, passed_types,
+    PLAIN, Parameters, are_among, equal_parameters, is_wide, parameter_types, parameter_values, passed_types,
 )
 from phantomdb.frontends.sql.parse import CHANGES
 from phantomdb.frontends.sql.plan_cache import CACHED_TEXTS, BoundStatement, FastStatements, PlanCache
 from phantomdb.frontends.sql.queries import QueryBinder
+from phantomdb.frontends.sql.scope import Variables
 from phantomdb.frontends.sql.settings import SessionConfiguration
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import Function
     from phantomdb.core.query.session import Session
 
 T = TypeVar("T")
@@ -56,7 +59,7 @@ class BaseSqlSession(ABC):
         self.session = session
         session.configuration = self.configuration = SessionConfiguration(session)
         self.prepared: dict[str, PreparedStatement] = {}
-        self.notices: list[str] = []                         # of the last execute()
+        self.notices = session.notices                       # of the last execute()
         self._plans = session.engine.shared(PlanCache)
         self._scope: Any = None                              # of the session when _fast was chosen
         self._fast: FastStatements = Bounded(CACHED_TEXTS)
@@ -73,21 +76,13 @@ class BaseSqlSession(ABC):
             ) -> Result:
         """Runs one statement; `key`: its fast_key, if it is the whole text."""
 
-    def step(self, text: str, parameters: Sequence[Any]) -> Result:
-        """Runs one statement inside of another one: of a block, or a trigger."""
-        if self.session.scope is not self._scope:
-            self._fast, self._scope = self._plans.fast(self.session), self.session.scope
-        key = None if self.session.only_executor else fast_key(text, parameters)
-        if key is not None and (fast := self._fast.get(key)) is not None and (
-                result := fast.run(self.session, parameters)) is not None:
-            return result
-        statements = self._plans.statements(text)
-        if len(statements) == 1:
-            return self.run(statements[0], parameters, key)
-        result = Result()
-        for statement in statements:                         # of EXECUTE
-            result = self.run(statement, parameters)
-        return result
+    @abstractmethod
+    def define(self, statement: parse.Statement, variables: Callable[[Builder], Variables]) -> Result:
+        """Runs CREATE TABLE AS with the variables of a routine."""
+
+    @abstractmethod
+    def call_procedure(self, procedure: Function, arguments: Sequence[Any]) -> Sequence[Any]:
+        """Runs a procedure; returns the values of its outputs."""
 
     def stream(self, statement: str | parse.Statement, use: Callable[[RowStream], T], parameters: Parameters = ()) -> T:
         """Runs one statement and calls `use` with its rows, which may be more than memory holds.
@@ -161,7 +156,6 @@ class BaseSqlSession(ABC):
     def _bind(self, statement: parse.Statement, parameters: Parameters, mismatches: Mapping[tuple[str, ...], int] | None
               ) -> BoundStatement:
         catalog = self.session.catalog
-        known = partial(self.session.engine.fields.of, rows=self.session.rows)
         types, names = passed_types(parameters)
         key: tuple[Any, ...] = (statement.text, types, names, catalog.version, self.session.name, self.session.scope)
         same: dict[int, int] = {}
@@ -171,43 +165,56 @@ class BaseSqlSession(ABC):
         past = self.past_catalogs(statement, parameters)
         if past:
             key = (*key, tuple([then.version for then in past.values()]))
-        if not mismatches and (cached := self._plans.bound.get(key)) is not None and all(
-                known(catalog.table(table)).version == version for table, version in cached.fields.items()):
+        if not mismatches and (cached := self._plans.bound.get(key)) is not None and self.has_known_fields(cached):
             return cached
-        builder = Builder(parameter_types(statement.parameters, types, names))
-        builder.mismatches, builder.same_parameters, builder.is_kept = dict(mismatches or {}), same, True
-        fields = CollectionFields(known)
-        queries = QueryBinder(builder, Names(catalog, self.session.name, self.session.search_path, fields),
-                              statement.as_of, may_have_steps=True)
-        queries.past = self.names_then(past, fields)
-        queries.asks_system_columns = statement.asks_system_columns
-        bound: plan.Statement
+        queries = self.binder(statement, parameter_types(statement.parameters, types, names), mismatches, catalog)
+        queries.builder.same_parameters, queries.past = same, self.names_then(past, queries.names.fields)
         try:
-            # for moments written without a zone
-            with context.use(context.StatementContext(timezone=self.session.scope[1])):
-                if statement.kind in CHANGES:
-                    from phantomdb.frontends.sql.changes import ChangeBinder
-                    bound, tag = ChangeBinder(queries).bind(statement.node), CHANGES[statement.kind]
-                else:
-                    bound, tag = queries.settled(queries.bind(statement.node, may_lock=True)), "SELECT"
-            queries.require_moments_used()
-            if queries.calls_blocks:
-                from phantomdb.frontends.sql.functions import with_rights
-                bound = with_rights(bound)
-            if queries.steps:
-                bound = plan.Steps(tuple(queries.steps), bound)
+            with self.binding():
+                entry = self.planned(queries, queries.statement(statement.node), CHANGES.get(statement.kind, "SELECT"),
+                                     statement.parameters)
         except (GroupingError, InvalidColumnReference):
             if same or not equal_parameters(statement.parameters, parameters):
                 raise
             self._plans.bound.put(key, None)                 # a later f(?) means that of the SELECT list
             return self._bind(statement, parameters, mismatches)
-        used = tuple(sorted(queries.names.used))
-        # a fast statement would not notice new fields of a collection, or that other parameters are equal
-        is_plain = not (fields.versions and fields.are_decisive) and not same
-        fast = prepare(bound, self.session.executor.prepared, catalog, tag, used) if is_plain else None
-        entry = BoundStatement(bound, statement.parameters, tag, used, fast, catalog.version, fields.versions)
         self._plans.bound.put(key, entry)
         return entry
+
+    def has_known_fields(self, bound: BoundStatement) -> bool:
+        """Whether the collections of a plan still have the fields that it was bound with."""
+        session = self.session
+        return all(session.engine.fields.of(session.catalog.table(table), session.rows).version == version
+                   for table, version in bound.fields.items())
+
+    def binder(self, statement: parse.Statement, types: Sequence[Type],
+               mismatches: Mapping[tuple[str, ...], int] | None = None, catalog: Catalog | None = None) -> QueryBinder:
+        """The binder of a statement whose plan will be kept. `types`: of its parameters."""
+        session, builder = self.session, Builder(types)
+        builder.mismatches, builder.is_kept = dict(mismatches or {}), True
+        fields = CollectionFields(partial(session.engine.fields.of, rows=session.rows))
+        queries = QueryBinder(builder, Names(catalog or session.catalog, session.name, session.search_path, fields),
+                              statement.as_of, may_have_steps=True)
+        queries.asks_system_columns = statement.asks_system_columns
+        return queries
+
+    def binding(self) -> context.use:
+        """The context while a statement is bound: for moments written without a zone."""
+        return context.use(context.StatementContext(timezone=self.session.scope[1]))
+
+    def planned(self, queries: BaseQueryBinder, tree: plan.Query | plan.Change, tag: str,
+                keys: tuple[int | str, ...] = ()) -> BoundStatement:
+        """Makes a statement that `queries` has bound ready to run."""
+        queries.require_moments_used()
+        if queries.calls_routines:
+            from phantomdb.frontends.sql.routines.inlining import prepared
+            tree = prepared(queries, tree)
+        bound = plan.Steps(tuple(queries.steps), tree) if queries.steps else tree
+        catalog, fields, used = queries.names.catalog, queries.names.fields, tuple(sorted(queries.names.used))
+        # a fast statement would not notice new fields of a collection, or that other parameters are equal
+        is_plain = not (fields.versions and fields.are_decisive) and not queries.builder.same_parameters
+        fast = prepare(bound, self.session.executor.prepared, catalog, tag, used) if is_plain else None
+        return BoundStatement(bound, keys, tag, used, fast, catalog.version, fields.versions)
 
     def names_then(self, past: Mapping[int, Catalog], fields: CollectionFields) -> dict[int, Names]:
         return {location: Names(then, self.session.name, self.session.search_path, fields)

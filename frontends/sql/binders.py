@@ -8,24 +8,22 @@ modules.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Self
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.query import plan
 from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import FeatureNotSupported, StatementTooComplex
+from phantomdb.core.query.errors import FeatureNotSupported
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql.clauses import Clause
-from phantomdb.frontends.sql.parse import Node, Statement, location_of, names_of
-from phantomdb.frontends.sql.scope import Relation, Scope
+from phantomdb.frontends.sql.parse import Node, location_of, names_of
+from phantomdb.frontends.sql.scope import Scope, Variables
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Function
+    from phantomdb.core.query.context import Configuration
     from phantomdb.frontends.sql.names import Names
 
-MAX_CALLS = 16                           # of functions that call functions
 CommonTable = tuple[int, tuple[str, ...], tuple[Type, ...]]  # number, names and types of the columns
 
 
@@ -43,11 +41,10 @@ class BaseQueryBinder(ABC):
         self.common: list[dict[str, CommonTable]] = []       # WITH, innermost last
         self.untyped: dict[int, plan.Literal | plan.Parameter] = {}  # output columns that were quoted literals
         self.asks_system_columns = False                     # the text names ctid or xmax
-        self.arguments: dict[int, plan.Expression] = {}      # what $1, $2, ... are in the body of a function
-        self.calls_blocks = False                            # a function that runs statements
-        self.checks_functions = True                         # when they are created: check_function_bodies
+        self.variables: Variables | None = None              # of the routine that the statement belongs to
+        self.calls_routines = False                          # it may call a user's function
+        self.configuration: Configuration | None = None      # the session's settings, for definitions
         self.set_calls: list[list[plan.TableFunction]] = []  # set-returning calls of the SELECT lists being bound
-        self._calls = 0                                      # of functions, one inside another
         self._last_table = 0
 
     @abstractmethod
@@ -73,24 +70,9 @@ class BaseQueryBinder(ABC):
         self._last_table += 1
         return self._last_table
 
-    @contextmanager
-    def calling(self, function: Function, arguments: Sequence[plan.Expression], body: Statement) -> Iterator[Scope]:
-        """Binds the body of a function, which knows its parameters and nothing of the statement around the call.
-        StatementTooComplex."""
-        if self._calls >= MAX_CALLS:
-            raise StatementTooComplex(f"functions call each other more than {MAX_CALLS} deep")
-        before = self.common, self.arguments, self.as_of, self.past
-        self.common, self.as_of, self.past = [], dict(body.as_of), {}
-        self.arguments = {number: arguments[key] for number, key in enumerate(body.parameters, 1)
-                          if isinstance(key, int) and key < len(arguments)}
-        self._calls += 1
-        try:
-            yield Scope([Relation(function.name, [(parameter.name, value) for parameter, value
-                                                  in zip(function.parameters, arguments, strict=True)
-                                                  if parameter.name])])
-        finally:
-            self.common, self.arguments, self.as_of, self.past = before
-            self._calls -= 1
+    def statement(self, node: Node) -> plan.Query | plan.Change:
+        """A whole query, or a change of rows."""
+        return self.settled(self.bind(node, may_lock=True)) if "SelectStmt" in node else self.change(node)
 
     def subquery(self, node: Node, binder: BaseExpressionBinder) -> plan.Query:
         """A query inside an expression; it may name columns of the scope that the expression stands in."""

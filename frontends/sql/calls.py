@@ -18,9 +18,9 @@ from phantomdb.core.values import INT, TEXT, Kind
 from phantomdb.frontends.sql import clauses as c
 from phantomdb.frontends.sql.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.datatypes import type_named
-from phantomdb.frontends.sql.functions import bind_function
 from phantomdb.frontends.sql.hypothetical import HYPOTHETICAL, bind_hypothetical
 from phantomdb.frontends.sql.parse import Node, location_of, names_of
+from phantomdb.frontends.sql.routines.calls import bind_function
 from phantomdb.frontends.sql.rows import RowBinder
 from phantomdb.frontends.sql.scope import Scope
 from phantomdb.frontends.sql.set_returning import bind_set_call
@@ -45,13 +45,12 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     *schema, name = names_of(body["funcname"])
     arguments: list[Node] = body.get("args", [])
     position = body.get("location")
-    if (schema and schema != ["pg_catalog"]) or binder.builder.kind_of(name, len(arguments)) is None:
-        if (value := bind_function(binder, [*schema, name], arguments, position)) is not None:
-            return value
-        if schema and (schema != ["public"] or name not in _OF_EXTENSIONS):
-            raise UndefinedFunction(f"function {'.'.join([*schema, name])} does not exist", position=position)
     if body.get("funcformat") == "COERCE_SQL_SYNTAX":
         return _spelled(binder, name, arguments, position)
+    if (value := bind_function(binder, body)) is not None:
+        return value
+    if schema and schema != ["pg_catalog"] and (schema != ["public"] or name not in _OF_EXTENSIONS):
+        raise UndefinedFunction(f"function {'.'.join([*schema, name])} does not exist", position=position)
     if name in _OF_ROWS and len(arguments) == 1 and (row := RowBinder(binder).as_json(arguments[0])) is not None:
         return binder.builder.call("to_jsonb", [row], position)
     if name in HYPOTHETICAL and body.get("agg_within_group"):
@@ -70,7 +69,7 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     if any(option in body for option in ("agg_star", "agg_distinct", "agg_order", "agg_filter", "agg_within_group")):
         raise SyntaxFailure(f"{name} is not an aggregate function", position=position)
     if body.get("func_variadic"):
-        raise FeatureNotSupported("VARIADIC arguments are not supported", position=position)
+        raise FeatureNotSupported("VARIADIC arguments of built-in functions are not supported", position=position)
     if kind is FunctionKind.TABLE:
         return bind_set_call(binder, name, binder.bind_all(arguments), position)
     if kind is None and len(arguments) == 1 and (type_ := type_named(name)) is not None:

@@ -20,6 +20,7 @@ from phantomdb.frontends.sql.expressions import ExpressionBinder
 from phantomdb.frontends.sql.from_clause import FromBinder, FromItem
 from phantomdb.frontends.sql.hints import meant
 from phantomdb.frontends.sql.parse import Node, location_of, part
+from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.rows import parts_of, subquery_of
 from phantomdb.frontends.sql.scope import Scope
 from phantomdb.frontends.sql.select_list import select_item
@@ -195,6 +196,7 @@ class ChangeBinder:
     def _insert_values(self, lists: list[list[Node]], table: Table, columns: list[Column], named: bool
                        ) -> tuple[plan.Node, Sequence[plan.Expression]]:
         binder = ExpressionBinder(self.queries, Scope(), c.VALUES)
+        lists = [binder.rows.spread(items) for items in lists]
         width = len(lists[0])
         self._require_count(width, columns, named, location_of(lists[0]))
         rows = []
@@ -273,6 +275,7 @@ class ChangeBinder:
         if "name" in body:
             return self._column(table, body).id
         bound = ExpressionBinder(self.queries, Columns.of(table).scope, INDEX).settled(body["expr"])
+        bound = inlined(self.queries, bound)
         return bound.id if isinstance(bound, plan.Column) else bound
 
     # ---------------------------------------------------------------- UPDATE, DELETE
@@ -345,7 +348,7 @@ class ChangeBinder:
         if (query := subquery_of(source)) is not None:
             values = [*binder.rows.of_subquery(query, count)]
         elif (parts := parts_of(source)) is not None:
-            values = [*parts]
+            values = [*binder.rows.spread(parts)]
         elif count == 1:
             values = [source]
         else:

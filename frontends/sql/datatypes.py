@@ -5,14 +5,16 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core import values as v
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.query.errors import FeatureNotSupported, InvalidParameterValue, UndefinedObject
+from phantomdb.core.catalog.objects import Domain, Table
+from phantomdb.core.query.errors import (
+    FeatureNotSupported, InvalidParameterValue, UndefinedColumn, UndefinedObject, UndefinedTable,
+)
 from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.sql import hints
 from phantomdb.frontends.sql.intervals import last_field
 from phantomdb.frontends.sql.parse import Node, names_of
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Domain
     from phantomdb.frontends.sql.names import Names
 
 # PostgreSQL's own names, to which its parser maps those of the standard; then names from other databases.
@@ -102,9 +104,34 @@ def _element(type_name: Node, names: Names | None) -> Type:
             raise FeatureNotSupported(f"arrays of domain {name} are not supported: its conditions would not be tested",
                                       position=position)
         return domain.type
+    if names is not None and (composite := names.composite(names_of(type_name["names"]), position)) is not None:
+        return v.composed(composite)
     here, known = hints.TYPES.get(name), [*_BY_NAME, "integer", "bigint", "smallint", "boolean"]
     hint = f"; PostgreSQL's SQL has {here}" if here else hints.meant(name, known)
     raise UndefinedObject(f'type "{name}" does not exist{hint}', position=position)
+
+
+def stored_type(type_name: Node, names: Names) -> Type:
+    """type_of() for the columns of tables. FeatureNotSupported: a composite type."""
+    type_ = inner = type_of(type_name, names)
+    while inner.element is not None:
+        inner = inner.element
+    if inner.composite is not None:
+        raise FeatureNotSupported(f"columns and domains of the composite type {inner} are not supported; use a column "
+                                  "for each field, or jsonb", position=type_name.get("location"))
+    return type_
+
+
+def column_type(names: Names, path: list[str]) -> tuple[Type, int | None]:
+    """table.column%TYPE, and its domain. UndefinedTable, UndefinedColumn."""
+    *table, name = path
+    row = names.composite(table) if table else None
+    if row is None:
+        raise UndefinedTable(f'relation "{".".join(table)}" does not exist')
+    if name not in row.names:
+        raise UndefinedColumn(f'column "{name}" of relation "{row.name}" does not exist', column=name)
+    position, owner = row.names.index(name), names.catalog.get(row.id)
+    return row.types[position], owner.columns[position].domain if isinstance(owner, Table) else None
 
 
 def domain_of(type_name: Node, names: Names) -> Domain | None:

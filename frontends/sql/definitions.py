@@ -27,6 +27,7 @@ from phantomdb.core.query.errors import (
     DependentObjects, FeatureNotSupported, SyntaxFailure, UndefinedParameter, UndefinedSchema, WrongObjectType,
 )
 from phantomdb.core.query.result import Result
+from phantomdb.core.tables.row_triggers import fire_for_truncate
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import BIGINT
 from phantomdb.frontends.sql.base_session import BaseSqlSession
@@ -38,24 +39,25 @@ from phantomdb.frontends.sql.definitions_domains import (
     bind_alter_domain, bind_create_domain, drop_domains, find_domain,
 )
 from phantomdb.frontends.sql.definitions_enumerations import (
-    bind_add_value, bind_create_type, drop_types, find_type,
-)
-from phantomdb.frontends.sql.definitions_functions import (
-    bind_alter_function, bind_create_function, drop_functions, find_function,
+    bind_add_value, bind_create_composite, bind_create_type, drop_types, find_any_type,
 )
 from phantomdb.frontends.sql.definitions_indexes import bind_create_index
 from phantomdb.frontends.sql.definitions_materialized import bind_create_materialized, bind_refresh
 from phantomdb.frontends.sql.definitions_moves import bind_reindex, bind_set_schema
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, column_of, only, options
 from phantomdb.frontends.sql.definitions_sequences import sequence_options
-from phantomdb.frontends.sql.definitions_steps import ChangeCatalog, Clear, Definition, Fill, Restart, Work
+from phantomdb.frontends.sql.definitions_steps import ChangeCatalog, Clear, Definition, Fill, Fire, Restart, Work
 from phantomdb.frontends.sql.definitions_tables import bind_create_as, bind_create_table, bind_select_into, free_name
 from phantomdb.frontends.sql.definitions_views import bind_create_view
 from phantomdb.frontends.sql.names import Names
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
 from phantomdb.frontends.sql.parse import Node, Statement, names_of, part, text_of
 from phantomdb.frontends.sql.queries import QueryBinder
-from phantomdb.frontends.sql.triggers import bind_create_trigger, drop_triggers
+from phantomdb.frontends.sql.routines.definitions import (
+    KINDS, bind_alter_function, bind_create_function, drop_functions, existing_function,
+)
+from phantomdb.frontends.sql.routines.triggers import bind_create_trigger, drop_triggers
+from phantomdb.frontends.sql.scope import Variables
 
 _RELATIONS: dict[str, type[Table] | type[View] | type[Sequence]] = {
     "OBJECT_TABLE": Table, "OBJECT_VIEW": View, "OBJECT_SEQUENCE": Sequence, "OBJECT_MATVIEW": Table}
@@ -64,18 +66,19 @@ _BUILT_IN = {"plpgsql", "pgcrypto", "uuid-ossp", "btree_gin", "btree_gist"}
 _BETWEEN = {"OR", "REPLACE", "GLOBAL", "LOCAL", "TEMP", "TEMPORARY", "UNLOGGED", "UNIQUE", "RECURSIVE"}
 
 
-def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Result:
-    """Binds a definition, and runs all its steps in one transaction."""
+def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters,
+        variables: Callable[[Builder], Variables] | None = None) -> Result:
+    """Binds a definition, and runs all its steps in one transaction. `variables`: of the routine that it is part of."""
     mismatches: Counter[tuple[str, ...]] = Counter()
     types, passed_names = passed_types(parameters) if statement.parameters else ((), ())
 
     def work(rows: RowTransaction) -> Result:
         fields = CollectionFields(partial(sql.session.engine.fields.of, rows=rows), statement.kind == "ViewStmt")
-        builder = Builder(parameter_types(statement.parameters, types, passed_names))
+        builder = Builder(() if variables else parameter_types(statement.parameters, types, passed_names))
         builder.mismatches = mismatches
         names = Names(rows.catalog, sql.session.name, sql.session.search_path, fields)
         queries = QueryBinder(builder, names, statement.as_of)
-        queries.checks_functions = sql.configuration.show("check_function_bodies") != "off"
+        queries.configuration, queries.variables = sql.configuration, variables and variables(builder)
         if statement.kind == "CreateTableAsStmt":
             queries.past = sql.names_then(sql.past_catalogs(statement, parameters), fields)
         definition = DefinitionBinder(queries).bind(statement)
@@ -87,11 +90,15 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Re
                     created = sql.session.define(rows, step.apply).created
                 case Fill():
                     insert = step.insert(rows.catalog, created)
-                    values = parameter_values(statement.parameters, parameters)
+                    values = queries.variables.values() if queries.variables else parameter_values(
+                        statement.parameters, parameters)
                     count = sql.session.executor.execute(insert, rows, values, "").row_count
                 case Clear():
                     for table in step.tables:
                         rows.clear(rows.layout(table))
+                case Fire():
+                    for table in step.tables:
+                        fire_for_truncate(rows.catalog.table(table), rows.routines, is_after=step.is_after)
                 case Restart():
                     sequence = rows.catalog.sequence(step.sequence)
                     rows.sequences.set(sequence, sequence.start if step.value is None else step.value, False)
@@ -178,9 +185,9 @@ def _alter_owner(work: Work, node: Node) -> None:
     if node["objectType"] == "OBJECT_SCHEMA":
         work.names.schema(text_of(node["object"]))
     elif node["objectType"] == "OBJECT_TYPE":
-        find_type(work, names_of(node["object"]["List"]["items"]))
-    elif node["objectType"] == "OBJECT_FUNCTION":
-        find_function(work, node["object"]["ObjectWithArgs"])
+        find_any_type(work, names_of(node["object"]["List"]["items"]))
+    elif node["objectType"] in KINDS:
+        existing_function(work, node["object"]["ObjectWithArgs"], node["objectType"])
     elif node["objectType"] == "OBJECT_DOMAIN":
         find_domain(work, names_of(node["object"]["List"]["items"]))
     else:
@@ -210,8 +217,8 @@ def _drop(work: Work, node: Node) -> None:
     if kind == "OBJECT_TRIGGER":
         drop_triggers(work, [names_of(item["List"]["items"]) for item in node["objects"]], if_exists)
         return
-    if kind in ("OBJECT_FUNCTION", "OBJECT_PROCEDURE", "OBJECT_ROUTINE"):
-        drop_functions(work, node["objects"], if_exists, cascade, {"OBJECT_ROUTINE": ""}.get(kind, word))
+    if kind in KINDS:
+        drop_functions(work, node["objects"], kind, if_exists, cascade)
         return
     if kind != "OBJECT_INDEX" and kind not in _RELATIONS:
         raise FeatureNotSupported(f"{work.definition.tag} is not supported")
@@ -301,10 +308,11 @@ def _truncate(work: Work, node: Node) -> None:
             work.notice(f'truncate cascades to table "{user.name}"')
             tables[user.id] = user
             waiting.append(user)
-    work.definition.steps.append(Clear(tuple(tables)))
+    work.definition.steps += [Fire(tuple(tables), is_after=False), Clear(tuple(tables))]
     if node.get("restart_seqs"):
         work.definition.steps += [Restart(sequence.id) for table in tables.values()
                                   for sequence in catalog.owned_sequences(table.id)]
+    work.definition.steps.append(Fire(tuple(tables), is_after=True))
 
 
 def _create_as(work: Work, node: Node) -> None:
@@ -324,4 +332,5 @@ _BINDERS: Mapping[str, Callable[[Work, Node], None]] = {
     "AlterFunctionStmt": bind_alter_function, "CreateTrigStmt": bind_create_trigger,
     "CreateDomainStmt": bind_create_domain, "AlterDomainStmt": bind_alter_domain,
     "CreateEnumStmt": bind_create_type, "AlterEnumStmt": bind_add_value, "AlterOwnerStmt": _alter_owner,
+    "CompositeTypeStmt": bind_create_composite,
     "RefreshMatViewStmt": bind_refresh, "AlterObjectSchemaStmt": bind_set_schema, "ReindexStmt": bind_reindex}

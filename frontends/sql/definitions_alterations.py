@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog import alteration, constraints
+from phantomdb.core.catalog import alteration, constraints, triggers
 from phantomdb.core.catalog import definition as d
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import columns_of
@@ -33,6 +33,7 @@ from phantomdb.frontends.sql.definitions_tables import read_validator
 from phantomdb.frontends.sql.definitions_types import change_type
 from phantomdb.frontends.sql.names import Relation
 from phantomdb.frontends.sql.parse import Node, names_of
+from phantomdb.frontends.sql.routines.definitions import KINDS, move_function
 
 _DROP, _TYPE, _ADD_COLUMN, _COLUMN, _KEY, _CONSTRAINT, _OTHER = range(7)
 _Apply = Callable[[Catalog], Change]
@@ -204,6 +205,14 @@ def _options(work: Work, table: int, command: Node) -> list[_Ranked]:
     return [(_OTHER, lambda catalog: Change(alteration.set_validator(catalog, table, validator)))]
 
 
+def _enable_triggers(work: Work, table: int, command: Node) -> list[_Ranked]:
+    """ENABLE and DISABLE TRIGGER name, ALL or USER."""
+    if command["subtype"] == "AT_DisableTrigAll":
+        work.notice("foreign keys are still checked: they are no triggers here")
+    return [(_OTHER, partial(triggers.enable_triggers, table=table, name=command.get("name"),
+                             is_enabled=command["subtype"].startswith("AT_Enable")))]
+
+
 # How PostgreSQL stores a table, and who owns it: only sessions have roles here.
 _WITHOUT_EFFECT = {
     "AT_ChangeOwner", "AT_ClusterOn", "AT_DropCluster", "AT_ReplicaIdentity", "AT_ResetOptions", "AT_SetAccessMethod",
@@ -222,6 +231,8 @@ _ACTIONS: Mapping[str, Callable[[Work, int, Node], list[_Ranked]]] = {
         (_DROP, lambda catalog: Change(alteration.drop_not_null(catalog, table, command["name"])))],
     "AT_AlterColumnType": lambda work, table, command: [
         (_TYPE, lambda catalog: change_type(work, catalog, table, command["name"], command["def"]["ColumnDef"]))],
+    **dict.fromkeys(("AT_EnableTrig", "AT_EnableAlwaysTrig", "AT_EnableTrigAll", "AT_EnableTrigUser", "AT_DisableTrig",
+                     "AT_DisableTrigAll", "AT_DisableTrigUser"), _enable_triggers),
     "AT_ValidateConstraint": _validate, "AT_SetRelOptions": _options, "AT_ResetRelOptions": _options}
 
 
@@ -241,7 +252,10 @@ def bind_rename(work: Work, node: Node) -> None:
     if kind == "OBJECT_TYPE":
         rename_type(work, names_of(node["object"]["List"]["items"]), new)
         return
-    if kind not in (*_RENAMED, "OBJECT_INDEX", "OBJECT_COLUMN", "OBJECT_TABCONSTRAINT"):
+    if kind in KINDS:
+        move_function(work, node["object"], kind, name=new)
+        return
+    if kind not in (*_RENAMED, "OBJECT_INDEX", "OBJECT_COLUMN", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER"):
         raise FeatureNotSupported(f"ALTER {kind.removeprefix('OBJECT_')} ... RENAME is not supported")
     name, if_exists = QualifiedName.of(node["relation"]), "missing_ok" in node
     if kind == "OBJECT_INDEX":
@@ -261,6 +275,9 @@ def bind_rename(work: Work, node: Node) -> None:
         return
     if not isinstance(relation, Table):
         raise _wrong_type(name, "table")
+    if kind == "OBJECT_TRIGGER":
+        work.add(partial(triggers.rename_trigger, table=relation.id, name=old, new_name=new))
+        return
     rename = _rename_column if kind == "OBJECT_COLUMN" else constraints.rename_constraint
     work.add(lambda catalog: Change(rename(catalog, relation.id, old, new)))
 

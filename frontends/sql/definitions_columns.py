@@ -13,7 +13,7 @@ from phantomdb.core.catalog.definition import ColumnDefinition, SequenceDefiniti
 from phantomdb.core.catalog.objects import Action
 from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure
 from phantomdb.frontends.sql import definitions_expressions as x
-from phantomdb.frontends.sql.datatypes import domain_of, is_serial, type_of
+from phantomdb.frontends.sql.datatypes import domain_of, is_serial, stored_type
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, Written, only, options, pass_over
 from phantomdb.frontends.sql.definitions_sequences import sequence_options
 from phantomdb.frontends.sql.definitions_steps import Work
@@ -48,7 +48,7 @@ def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
     if collation := node.get("collClause", {}):
         check_collation(collation["collname"], collation.get("location"))
     constraints = [item["Constraint"] for item in node.get("constraints", ())]
-    type_ = type_of(node["typeName"], work.names)
+    type_ = stored_type(node["typeName"], work.names)
     nullable: set[bool] = set()
     values: dict[str, Any] = {"sequence": SequenceDefinition()} if is_serial(node["typeName"]) else {}
     for item in constraints:

@@ -13,7 +13,7 @@ from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure, UndefinedObject
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql import definitions_expressions as x
-from phantomdb.frontends.sql.datatypes import domain_of, type_of
+from phantomdb.frontends.sql.datatypes import domain_of, stored_type
 from phantomdb.frontends.sql.definitions_columns import check_collation
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, Written, only
 from phantomdb.frontends.sql.definitions_steps import Work
@@ -24,7 +24,7 @@ def bind_create_domain(work: Work, node: Node) -> None:
     """CreateDomainStmt. A domain over another one copies its current conditions."""
     only(work, node, "domainname", "typeName", "collClause", "constraints")
     check_collation(node.get("collClause", {}).get("collname", []), node.get("location"))
-    name, type_ = QualifiedName.joined(names_of(node["domainname"])), type_of(node["typeName"], work.names)
+    name, type_ = QualifiedName.joined(names_of(node["domainname"])), stored_type(node["typeName"], work.names)
     below = domain_of(node["typeName"], work.names)
     domain = Domain(0, work.names.creation_schema(name.schema).id, name.name, type_)
     if below is not None:

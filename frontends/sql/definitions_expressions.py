@@ -7,22 +7,24 @@
 """
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.dependencies import columns_of
-from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, Column, StoredExpression, Table
+from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, Column, Function, StoredExpression, Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported, InvalidObjectDefinition
 from phantomdb.core.query.functions.registry import Volatility, overloads, resolve
-from phantomdb.core.query.planning.rewrite import walk
+from phantomdb.core.query.planning.facts import ROUTINE, facts
+from phantomdb.core.query.planning.rewrite import transform, walk
 from phantomdb.core.query.rows.evaluate import compile_expression, is_immutable_cast
 from phantomdb.core.values import ANY, Kind, Type, Value
 from phantomdb.frontends.sql.binders import BaseQueryBinder
 from phantomdb.frontends.sql.clauses import Clause
 from phantomdb.frontends.sql.expressions import ExpressionBinder
+from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.scope import Relation, Scope
 
 if TYPE_CHECKING:
@@ -34,6 +36,7 @@ GENERATED = Clause("column generation expressions", subqueries=False)
 INDEX = Clause("index expressions", subqueries=False)
 USING = Clause("USING of ALTER COLUMN TYPE", subqueries=False)
 PREDICATE = Clause("index predicates", subqueries=False)
+WHEN = Clause("trigger WHEN conditions", subqueries=False)
 _IMMUTABLE = {GENERATED: "generation expression is not immutable",
               INDEX: "functions in index expression must be marked IMMUTABLE",
               PREDICATE: "functions in index predicate must be marked IMMUTABLE"}
@@ -70,40 +73,35 @@ def plan_column(column: Column) -> plan.Column:
 def default(queries: BaseQueryBinder, written: Written, type_: Type, name: str, columns: Columns) -> StoredExpression:
     """DEFAULT of column `name`. FeatureNotSupported, DatatypeMismatch, and all that binding raises."""
     bound = _bound(queries, written, columns, DEFAULT)
-    _check(bound, written, DEFAULT)
-    if columns_of(StoredExpression("", bound)):
+    if columns_of(_stored(queries, bound, written, DEFAULT)):
         raise FeatureNotSupported("cannot use column reference in DEFAULT expression", position=written.position,
                                   column=name)
-    return StoredExpression(written.text, queries.builder.assign(bound, type_, name, written.position))
+    return _stored(queries, queries.builder.assign(bound, type_, name, written.position), written, DEFAULT)
 
 
 def generated(queries: BaseQueryBinder, written: Written, type_: Type, name: str, columns: Columns) -> StoredExpression:
     """GENERATED ALWAYS AS (...) STORED. FeatureNotSupported, InvalidDefinition, DatatypeMismatch."""
     bound = queries.builder.assign(_bound(queries, written, columns, GENERATED), type_, name, written.position)
-    _check(bound, written, GENERATED)
-    return StoredExpression(written.text, bound)
+    return _stored(queries, bound, written, GENERATED)
 
 
 def condition(queries: BaseQueryBinder, written: Written, columns: Columns, clause: Clause) -> StoredExpression:
     """CHECK (...), or WHERE of an index. FeatureNotSupported, InvalidDefinition, DatatypeMismatch."""
-    word = "CHECK" if clause is CHECK else "WHERE"
+    word = "CHECK" if clause is CHECK else "WHEN" if clause is WHEN else "WHERE"
     bound = queries.builder.condition(_bound(queries, written, columns, clause), word, written.position)
-    _check(bound, written, clause)
-    return StoredExpression(written.text, bound)
+    return _stored(queries, bound, written, clause)
 
 
 def indexed(queries: BaseQueryBinder, written: Written, columns: Columns) -> StoredExpression:
     """An expression of an index. FeatureNotSupported, InvalidDefinition."""
     bound = queries.builder.settle(_bound(queries, written, columns, INDEX))
-    _check(bound, written, INDEX)
-    return StoredExpression(written.text, bound)
+    return _stored(queries, bound, written, INDEX)
 
 
 def converted(queries: BaseQueryBinder, written: Written, columns: Columns) -> StoredExpression:
     """USING of ALTER COLUMN TYPE. FeatureNotSupported, and all that binding raises."""
     bound = queries.builder.settle(_bound(queries, written, columns, USING))
-    _check(bound, written, USING)
-    return StoredExpression(written.text, bound)
+    return _stored(queries, bound, written, USING)
 
 
 def constant(expression: StoredExpression) -> tuple[Value, bool]:
@@ -126,6 +124,8 @@ def _volatility(part: object) -> Volatility:
         return Volatility.IMMUTABLE if same_always else Volatility.STABLE
     if not isinstance(part, plan.Call) or not overloads(part.name):  # AND, IS NULL, IN: no functions
         return Volatility.IMMUTABLE
+    if plan.called_routine(part) is not None:
+        return Volatility.VOLATILE if part.arguments[1] == plan.TRUE else Volatility.STABLE
     return resolve(part.name, [argument.type for argument in part.arguments]).overload.volatility
 
 
@@ -142,10 +142,28 @@ def _bound(queries: BaseQueryBinder, written: Written, columns: Columns, clause:
     return ExpressionBinder(queries, columns.scope, clause).bind(written.node)
 
 
-def _check(bound: plan.Expression, written: Written, clause: Clause) -> None:
-    parts: Sequence[object] = list(walk(bound))
-    if any(isinstance(item, plan.Subquery) for item in parts):
+def _stored(queries: BaseQueryBinder, bound: plan.Expression, written: Written, clause: Clause) -> StoredExpression:
+    if any(isinstance(item, plan.Subquery) for item in walk(bound)):
         raise FeatureNotSupported(f"cannot use subquery in {clause.name}", position=written.position)
-    if clause in _IMMUTABLE and (volatility(bound) is not Volatility.IMMUTABLE or (
-            clause is not GENERATED and any(map(_is_stable_there, parts)))):
+    stored = StoredExpression(written.text, bound)
+    if facts(bound).traits & ROUTINE:
+        stored = StoredExpression(written.text, inlined(queries, bound), bound)
+    if clause in _IMMUTABLE and not _is_immutable(queries, bound, clause):
         raise InvalidObjectDefinition(_IMMUTABLE[clause], position=written.position)
+    return stored
+
+
+def _is_immutable(queries: BaseQueryBinder, bound: plan.Expression, clause: Clause) -> bool:
+    """A function that says IMMUTABLE is taken at its word. Any other must be inlined, and its body counts."""
+    def trusted(part: object) -> object:
+        function = queries.names.catalog.get(plan.called_routine(part) or 0)
+        if isinstance(part, plan.Call) and isinstance(function, Function) and function.volatility == "immutable":
+            others.extend(part.arguments[3:])
+            return plan.Column(part.type, 0)
+        return part
+
+    others: list[plan.Expression] = []
+    whole = transform(bound, trusted)
+    parts = list(walk(transform(inlined(queries, (whole, *others)), trusted)))
+    return all(_volatility(part) is Volatility.IMMUTABLE for part in parts) and (
+        clause is GENERATED or not any(map(_is_stable_there, parts)))

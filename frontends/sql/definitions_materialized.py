@@ -1,6 +1,8 @@
 """CREATE MATERIALIZED VIEW and REFRESH: a table that keeps the query it is filled with."""
 from __future__ import annotations
 
+from contextlib import suppress
+
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import tables_of
@@ -8,14 +10,13 @@ from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.query import plan
 from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import FeatureNotSupported, QueryError, UndefinedColumn
+from phantomdb.core.query.errors import DependentObjects, FeatureNotSupported
+from phantomdb.core.query.planning.rewrite import renumbered
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions_steps import Clear, Fill, Work
 from phantomdb.frontends.sql.definitions_tables import bind_create_as
-from phantomdb.frontends.sql.definitions_views import view_definition
-from phantomdb.frontends.sql.names import Names
-from phantomdb.frontends.sql.parse import Node, Statement, names_of
-from phantomdb.frontends.sql.queries import QueryBinder
+from phantomdb.frontends.sql.definitions_views import view_definition, with_query_anew
+from phantomdb.frontends.sql.parse import Node, names_of
 
 
 def bind_create_materialized(work: Work, node: Node) -> None:
@@ -40,13 +41,13 @@ def bind_create_materialized(work: Work, node: Node) -> None:
         assert isinstance(table, Table)
         return Change(catalog.with_object(replace(table, materialized=View(
             table.id, table.schema, table.name, definition.column_names, definition.column_types, definition.text,
-            definition.query, depends_on))), created=table.id)
+            definition.query, depends_on), is_populated="skipData" not in into)), created=table.id)
 
     work.add(keep)
 
 
 def bind_refresh(work: Work, node: Node) -> None:
-    """RefreshMatViewStmt. Binds the query again from its text: views in it may have changed."""
+    """RefreshMatViewStmt."""
     only(work, node, "relation", "concurrent", "skipData")
     work.definition.tag = "REFRESH MATERIALIZED VIEW"
     name = QualifiedName.of(node["relation"])
@@ -54,18 +55,20 @@ def bind_refresh(work: Work, node: Node) -> None:
     view = table.materialized
     if view is None:
         raise FeatureNotSupported(f'"{name.name}" is not a materialized view', position=name.position, table=name.name)
-    own, names = work.names.catalog.schema_by_id(table.schema).name, work.names
-    queries = QueryBinder(Builder(), Names(names.catalog, names.database.name, [own, *names.search_path]))
-    statement = Statement(view.text)
-    try:
-        query = queries.settled(queries.bind(statement.node))
-        if len(query.columns) != len(table.columns):
-            raise UndefinedColumn(f'the query of "{name.name}" has other columns now; create the view again')
-        assignments = tuple([plan.Assignment(column.id, queries.builder.assign(value, column.type, column.name))
-                             for column, value in zip(table.columns, query.columns, strict=True)])
-    except QueryError as error:
-        error.position = None                                # it points into the text of the view
-        raise
+    catalog = work.names.catalog
+    if views := {number for number in view.depends_on if isinstance(catalog.get(number), View)}:
+        # release 799e944 did not bind it again when one of these was replaced
+        with suppress(DependentObjects):
+            again = with_query_anew(work.names, catalog, table).table(table.id).materialized
+            is_same = again is not None and set(again.depends_on) >= views and set(again.depends_on) <= {
+                *view.depends_on, *[below for number in views for below in catalog.tables_below(number)]}
+            view = again if again is not None and is_same else view
+    builder = Builder()
+    query = renumbered(view.query, builder.column, work.queries.new_table)
+    assignments = tuple([plan.Assignment(column.id, builder.assign(value, column.type, column.name))
+                         for column, value in zip(table.columns, query.columns, strict=True)])
+    if "concurrent" in node and not table.is_populated:
+        raise FeatureNotSupported("CONCURRENTLY cannot be used when the materialized view is not populated")
 
     def without_query(catalog: Catalog) -> Change:
         return Change(catalog.with_object(replace(catalog.table(table.id), materialized=None)))
@@ -74,4 +77,5 @@ def bind_refresh(work: Work, node: Node) -> None:
     work.definition.steps.append(Clear((table.id,)))
     if "skipData" not in node:
         work.definition.steps.append(Fill(lambda _catalog, _created: plan.Insert(table.id, query.plan, assignments)))
-    work.add(lambda catalog: Change(catalog.with_object(replace(catalog.table(table.id), materialized=view))))
+    work.add(lambda catalog: Change(catalog.with_object(replace(catalog.table(table.id), materialized=view,
+                                                                is_populated="skipData" not in node))))

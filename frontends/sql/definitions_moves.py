@@ -13,6 +13,7 @@ from phantomdb.frontends.sql.definitions_enumerations import find_type
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions_steps import Work
 from phantomdb.frontends.sql.parse import Node, names_of
+from phantomdb.frontends.sql.routines.definitions import KINDS, move_function
 
 _MOVED = ("OBJECT_TABLE", "OBJECT_VIEW", "OBJECT_MATVIEW", "OBJECT_SEQUENCE")
 
@@ -29,6 +30,8 @@ def bind_set_schema(work: Work, node: Node) -> None:
     elif node["objectType"] == "OBJECT_DOMAIN":
         domain = find_domain(work, names_of(node["object"]["List"]["items"]))
         work.add(lambda catalog: Change(catalog.with_object(replace(catalog.domain(domain.id), schema=schema))))
+    elif node["objectType"] in KINDS:
+        move_function(work, node["object"], node["objectType"], schema=schema)
     elif node["objectType"] not in _MOVED:
         raise FeatureNotSupported(f"{work.definition.tag} ... SET SCHEMA is not supported")
     elif (relation := find(work, QualifiedName.of(node["relation"]), "missing_ok" in node)) is not None:

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Iterator
 from operator import itemgetter
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core.catalog.objects import Column, StoredExpression, Table
 from phantomdb.core.query.errors import FeatureNotSupported, InvalidParameterValue, SyntaxFailure, UndefinedColumn
 from phantomdb.core.query.functions.quoting import quote_ident
@@ -186,7 +186,7 @@ def with_renamed_column(stored: StoredExpression, old: str, new: str) -> StoredE
         if names[-1:] == [old]:                              # the last of the names and dots
             _, start, stop = statement.tokens[bisect_left(starts, reference["location"]) + 2 * len(names) - 2]
             parts.append((start, stop, quote_ident(new)))
-    return StoredExpression(statement.with_replaced(parts).removeprefix("SELECT (")[:-1], stored.bound)
+    return replace(stored, text=statement.with_replaced(parts).removeprefix("SELECT (")[:-1])
 
 
 def _references(node: object) -> Iterator[Node]:

@@ -4,6 +4,7 @@
         ChangeCatalog   change = step.apply(catalog)        the catalog after the step before; then the work on rows
         Fill            run step.insert(catalog, change.created)
         Clear           remove all rows of the tables
+        Fire            run their triggers for TRUNCATE
         Restart         sequences.set(sequence, value, is_called=False)
 """
 from __future__ import annotations
@@ -44,6 +45,14 @@ class Clear:
 
 
 @dataclass(frozen=True, slots=True)
+class Fire:
+    """The triggers BEFORE or AFTER TRUNCATE."""
+
+    tables: tuple[int, ...]
+    is_after: bool
+
+
+@dataclass(frozen=True, slots=True)
 class Restart:
     """The next value of a sequence becomes `value`; None: its start."""
 
@@ -51,7 +60,7 @@ class Restart:
     value: int | None = None
 
 
-Step = ChangeCatalog | Fill | Clear | Restart
+Step = ChangeCatalog | Fill | Clear | Fire | Restart
 
 
 @dataclass(slots=True)

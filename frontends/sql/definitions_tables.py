@@ -27,7 +27,7 @@ from phantomdb.core.query.errors import (
 from phantomdb.core.query.planning.rewrite import transform
 from phantomdb.core.query.values import coercion
 from phantomdb.core.tables.collections import compile_validator, validator_document
-from phantomdb.core.values import Kind, Type
+from phantomdb.core.values import TEXT, Kind, Type, array
 from phantomdb.frontends.sql import definitions_expressions as x
 from phantomdb.frontends.sql.datatypes import type_of
 from phantomdb.frontends.sql.definitions_columns import bind_column, bind_constraint, own_constraints
@@ -226,7 +226,7 @@ def _renumbered(expression: StoredExpression, numbers: dict[int, int]) -> Stored
     def change(part: object) -> object:
         return replace(part, id=numbers[part.id]) if isinstance(part, plan.Column) else part
 
-    return StoredExpression(expression.text, transform(expression.bound, change))
+    return expression.changed(lambda bound: transform(bound, change))
 
 
 # -------------------------------------------------------------------- AS query
@@ -270,7 +270,9 @@ def bind_create_as(work: Work, node: Node) -> None:
 
 def _kept_type(node: plan.Node, column: plan.Column) -> Type:
     """The type of a column of CREATE TABLE AS. A computed numeric gets no precision: later values may have more
-    digits."""
+    digits. A whole row is stored as its text."""
+    if (column.type.element or column.type).composite is not None:
+        return TEXT if column.type.element is None else array(TEXT)
     while isinstance(node, (plan.Sort, plan.Limit, plan.Distinct)):
         node = node.input
     is_plain = isinstance(node, plan.Project) and any(

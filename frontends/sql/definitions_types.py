@@ -17,7 +17,7 @@ from phantomdb.core.query.errors import DatatypeMismatch, DependentObjects, Quer
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql import definitions_expressions as x
 from phantomdb.frontends.sql.binders import BaseQueryBinder
-from phantomdb.frontends.sql.datatypes import domain_of, is_serial, name_of_type, type_of
+from phantomdb.frontends.sql.datatypes import domain_of, is_serial, name_of_type, stored_type
 from phantomdb.frontends.sql.definitions_columns import check_collation
 from phantomdb.frontends.sql.definitions_nodes import Written, column_of, only
 from phantomdb.frontends.sql.definitions_steps import Work
@@ -32,7 +32,7 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node)
     if is_serial(node["typeName"]):
         raise UndefinedObject(f'type "{name_of_type(node["typeName"])}" does not exist',
                               position=node["typeName"].get("location"))
-    of, queries, type_ = catalog.table(table), work.queries, type_of(node["typeName"], work.names)
+    of, queries, type_ = catalog.table(table), work.queries, stored_type(node["typeName"], work.names)
     domain, column = domain_of(node["typeName"], work.names), column_of(of, name)
     if trigger := next((trigger for trigger in of.triggers if uses_column(trigger, column.id)), None):
         raise DependentObjects(f"cannot alter type of a column used in a trigger definition: {trigger.name}; drop it "
@@ -84,11 +84,10 @@ def _default(queries: BaseQueryBinder, column: Column, type_: Type) -> StoredExp
     if column.default is None:
         return None
     try:
-        bound = queries.builder.assign(column.default.bound, type_, column.name)
+        return column.default.changed(lambda bound: queries.builder.assign(bound, type_, column.name))
     except QueryError:
         raise DatatypeMismatch(f'default for column "{column.name}" cannot be cast automatically to type {type_}',
                                column=column.name) from None
-    return StoredExpression(column.default.text, bound)
 
 
 def _conversion(queries: BaseQueryBinder, table: Table, column: Column, type_: Type, using: Written | None

@@ -4,7 +4,8 @@ from __future__ import annotations
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog import definition as d
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, View
+from phantomdb.core.catalog.dependencies import tables_of
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table, View
 from phantomdb.core.catalog.work import Change, RebindView, RowWork
 from phantomdb.core.catalog.views import is_updatable
 from phantomdb.core.query import plan
@@ -53,7 +54,7 @@ def bind_create_view(work: Work, node: Node) -> None:
     schema, _ = begin
 
     def apply(catalog: Catalog) -> Change:
-        return _with_views_over(queries.names, d.create_view(catalog, schema, definition, "replace" in node))
+        return with_views_over(queries.names, d.create_view(catalog, schema, definition, "replace" in node))
 
     work.add(apply)
 
@@ -89,26 +90,43 @@ def view_definition(queries: BaseQueryBinder, name: str, columns: list[str], nod
                             plan.Query(query.plan, shown, query.columns), views)
 
 
-def _with_views_over(names: Names, change: Change) -> Change:
+def with_views_over(names: Names, change: Change) -> Change:
     """Binds the views that use a replaced one again. DependentObjects: one no longer fits."""
     catalog, rest = change.catalog, list[RowWork]()
     for item in change.work:
         if isinstance(item, RebindView):
-            catalog = _rebound(names, catalog, catalog.view(item.view))
+            over = catalog.relation(item.view)
+            catalog = with_query_anew(names, catalog, over) if isinstance(over, Table) else _rebound(
+                names, catalog, catalog.view(item.view))
         else:
             rest.append(item)
     return change._replace(catalog=catalog, work=tuple(rest))
 
 
 def _rebound(names: Names, catalog: Catalog, view: View) -> Catalog:
-    """The names in its text are looked up in its own schema first."""
-    own = catalog.schema_by_id(view.schema).name
-    queries = QueryBinder(Builder(), Names(catalog, names.database.name, [own, *names.search_path]))
-    statement = Statement(view.text)
     try:
-        queries.as_of = statement.as_of
-        definition = replace(view_definition(queries, view.name, list(view.column_names), statement.node, view.text),
-                             check_option=view.check_option)
-        return d.create_view(catalog, view.schema, definition, or_replace=True).catalog
+        return d.create_view(catalog, view.schema, _bound_again(names, catalog, view), or_replace=True).catalog
     except QueryError as error:
         raise DependentObjects(f'view "{view.name}", which uses it, would no longer fit: {error}') from error
+
+
+def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
+    """Binds the query of a materialized view again. DependentObjects: its text means other columns by now."""
+    view = table.materialized
+    assert view is not None
+    try:
+        definition = _bound_again(names, catalog, view)
+        if len(definition.column_types) != len(view.column_types):
+            raise InvalidColumnReference("its query has other columns now")
+    except QueryError as error:
+        raise DependentObjects(f'materialized view "{view.name}" would no longer fit: {error}') from error
+    return catalog.with_object(replace(table, materialized=replace(
+        view, query=definition.query, depends_on=tuple(sorted(tables_of(definition.query) | set(definition.views))))))
+
+
+def _bound_again(names: Names, catalog: Catalog, view: View) -> d.ViewDefinition:
+    """The names in its text are looked up in its own schema first."""
+    own, statement = catalog.schema_by_id(view.schema).name, Statement(view.text)
+    queries = QueryBinder(Builder(), Names(catalog, names.database.name, [own, *names.search_path]), statement.as_of)
+    return replace(view_definition(queries, view.name, list(view.column_names), statement.node, view.text),
+                   check_option=view.check_option)

@@ -12,22 +12,25 @@ from phantomdb.core.query import plan
 from phantomdb.core.query.builder import COMPARISONS, is_untyped
 from phantomdb.core.query.errors import (
     DatatypeMismatch, FeatureNotSupported, IndeterminateDatatype, QueryError, SyntaxFailure, UndefinedColumn,
+    WrongObjectType,
 )
+from phantomdb.core.query.planning.facts import facts
 from phantomdb.core.query.planning.rewrite import transform
-from phantomdb.core.query.values.coercion import without_parameters
+from phantomdb.core.query.values.coercion import common_type, without_parameters
 from phantomdb.core.query.values.numbers import read_numeric
-from phantomdb.core.values import ANY, BIGINT, BIT, BOOL, INT, JSON, TEXT, Kind, array
+from phantomdb.core.values import ANY, BIGINT, BIT, BOOL, INT, JSON, REAL, TEXT, Kind, array
 from phantomdb.frontends.sql.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.datatypes import NAMED_OBJECTS, domain_of, modifiers_of, name_of_type, type_of
 from phantomdb.frontends.sql.intervals import with_fields
 from phantomdb.frontends.sql.parse import Node, kind_of, location_of, names_of, part, text_of
-from phantomdb.frontends.sql.rows import RowBinder, parts_of
+from phantomdb.frontends.sql.rows import RowBinder, parts_of, subquery_of
 from phantomdb.frontends.sql.scope import Relation
 from phantomdb.frontends.sql.set_returning import record_columns
 from phantomdb.frontends.sql.steps import step_value
 
 _PREFIXES = {"-": "negate"}
 _MATCHES = {"AEXPR_LIKE": "like", "AEXPR_ILIKE": "ilike", "AEXPR_SIMILAR": "similar to"}
+_EXACT = (Kind.INT, Kind.DECIMAL)
 _COLLATIONS = ("C", "POSIX", "default", "ucs_basic")
 
 
@@ -79,18 +82,21 @@ class ExpressionBinder(BaseExpressionBinder):
         return self.builder.literal(read_numeric(text))
 
     def _parameter(self, body: Node) -> plan.Expression:
-        argument = self.queries.arguments.get(body["number"])
-        return self.builder.parameter(body["number"] - 1, body.get("location")) if argument is None else argument
+        if self.queries.variables is not None:
+            return self.queries.variables.numbered(body["number"])
+        return self.builder.parameter(body["number"] - 1, body.get("location"))
 
     def _column(self, body: Node) -> plan.Expression:
-        names, position = names_of(body["fields"]), body.get("location")
+        names, position, variables = names_of(body["fields"]), body.get("location"), self.queries.variables
         if "A_Star" in body["fields"][-1]:
-            return RowBinder(self).as_text({"ColumnRef": body})
+            return self.rows.starred({"ColumnRef": body}) or self.rows.of_star(names, position)
+        if variables is not None and (variable := variables.resolve(self.scope, names)) is not None:
+            return variable
         value = self.scope.resolve(names, position)
-        return RowBinder(self).as_text({"ColumnRef": body}) if isinstance(value, Relation) else value
+        return self.rows.of_relation(value) if isinstance(value, Relation) else value
 
     def _row(self, body: Node) -> plan.Expression:
-        return RowBinder(self).as_text({"RowExpr": body})
+        return self.rows.constructed(body.get("args", []))
 
     def _default(self, _body: Node) -> plan.Expression:
         raise SyntaxFailure("DEFAULT is not allowed in this context")
@@ -121,10 +127,14 @@ class ExpressionBinder(BaseExpressionBinder):
                 return self.bind(right)
             return self.builder.call(_PREFIXES.get(operator, operator), [self.bind(right)], position)
         if left is None:
-            if operator in COMPARISONS and (self.rows.is_row(body["lexpr"]) or self.rows.is_row(right)):
+            if operator in COMPARISONS and parts_of(body["lexpr"]) is not None and (
+                    parts_of(right) is not None or subquery_of(right) is not None):
                 return self.rows.comparison(operator, body["lexpr"], right)
             left = self.bind(body["lexpr"])
-        return self.builder.call(operator, [left, self.bind(right)], position)
+        other = self.bind(right)
+        if operator in COMPARISONS and (left.type.composite or other.type.composite):
+            return self.rows.compared_whole(operator, left, other, position)
+        return self.builder.call(operator, [left, other], position)
 
     def _any(self, body: Node) -> plan.Expression:
         """a = ANY (array); with a subquery it is a SubLink."""
@@ -145,9 +155,10 @@ class ExpressionBinder(BaseExpressionBinder):
 
     def _null_test(self, body: Node) -> plan.Expression:
         is_negated = body["nulltesttype"] == "IS_NOT_NULL"
-        if (row := self.rows.values(body["arg"])) is not None:
-            return self.rows.test(row, is_negated)
-        return plan.Call(BOOL, "is not null" if is_negated else "is null", (self.settled(body["arg"]),))
+        value = self.settled(body["arg"])
+        if value.type.composite is not None:
+            return self.rows.test(self.builder.parts(value).fields, is_negated)
+        return plan.Call(BOOL, "is not null" if is_negated else "is null", (value,))
 
     def _boolean_test(self, body: Node) -> plan.Expression:
         name = body["booltesttype"].lower().replace("_", " ")
@@ -155,10 +166,12 @@ class ExpressionBinder(BaseExpressionBinder):
 
     def _distinct(self, body: Node) -> plan.Expression:
         is_negated = body["kind"] == "AEXPR_NOT_DISTINCT"
-        if (rows := self.rows.differ(body["lexpr"], body["rexpr"])) is not None:
-            return self.builder.negate(rows) if is_negated else rows
-        return self.builder.call("is not distinct from" if is_negated else "is distinct from",
-                                 [self.bind(body["lexpr"]), self.bind(body["rexpr"])], body.get("location"))
+        left, right = self.bind(body["lexpr"]), self.bind(body["rexpr"])
+        if left.type.composite is not None and right.type.composite is not None:
+            differ = self.rows.differ(left, right)
+            return self.builder.negate(differ) if is_negated else differ
+        return self.builder.call("is not distinct from" if is_negated else "is distinct from", [left, right],
+                                 body.get("location"))
 
     def _nullif(self, body: Node) -> plan.Expression:
         return self.builder.call("nullif", [self.bind(body["lexpr"]), self.bind(body["rexpr"])], body.get("location"))
@@ -200,21 +213,34 @@ class ExpressionBinder(BaseExpressionBinder):
     def _in(self, body: Node) -> plan.Expression:
         items, operand, position = body["rexpr"]["List"]["items"], body["lexpr"], body.get("location")
         inside: plan.Expression
-        if self.rows.is_row(operand):
+        if parts_of(operand) is not None:
             inside = self.rows.among(operand, items)
         else:
             value, *others = self.bind(operand), *self.bind_all(items)
             if len(others) == 1 and isinstance(others[0], plan.Parameter) and others[0].type.kind is Kind.ARRAY and (
                     value.type.kind is not Kind.ARRAY):
                 inside = self._in_list(value, others[0], position)
+            elif value.type.composite is not None:
+                inside = plan.Call(BOOL, "or", tuple([self.rows.compared_whole("=", value, other, position)
+                                                      for other in others]))
             else:
-                inside = plan.Call(BOOL, "in", tuple(self.builder.unify([value, *others], "IN", position)))
+                inside = plan.Call(BOOL, "in", tuple(self.builder.unify([value, *self._listed(value, others)], "IN",
+                                                                        position)))
         return self.builder.negate(inside) if names_of(body["name"])[-1] == "<>" else inside
+
+    def _listed(self, value: plan.Expression, items: list[plan.Expression]) -> list[plan.Expression]:
+        """Several items without columns get a common type with the value, as in PostgreSQL: beside a real, 0.1 is a
+        real. A single one is compared as by `=`, in double precision."""
+        fixed = [item for item in items if not facts(item).columns]
+        if len(fixed) < 2 or common_type([each.type for each in (value, *fixed) if not is_untyped(each)]) != REAL:
+            return items
+        return [self.builder.cast(item, REAL, is_explicit=False) if item in fixed else item for item in items]
 
     def _in_list(self, value: plan.Expression, items: plan.Parameter, position: int | None) -> plan.Expression:
         """x IN (?) with a list. Texts in it are read as values of x's type, like literals in a statement."""
         values: plan.Expression = items
-        if items.type.element == TEXT and not is_untyped(value):
+        is_for_real = value.type == REAL and items.type.element is not None and items.type.element.kind in _EXACT
+        if is_for_real or (items.type.element == TEXT and not is_untyped(value)):
             values = self.builder.cast(items, array(without_parameters(value.type)), position=position)
         return self.builder.call("= any", [value, values], position)
 
@@ -233,9 +259,16 @@ class ExpressionBinder(BaseExpressionBinder):
             return self.builder.call(name, [self.bind(argument)], position)
         if name == "interval" and "typmods" in type_name and "arrayBounds" not in type_name:
             return with_fields(self, argument, modifiers_of(type_name), position)
-        value = self._items(argument["A_ArrayExpr"], has_type=True) if "A_ArrayExpr" in argument \
-            else self.bind(argument)
         target = type_of(type_name, self.queries.names)
+        if "A_ArrayExpr" not in argument:
+            value = self.bind(argument)
+        elif target.element is not None and target.element.composite is not None:        # each row by its own types
+            return plan.Call(target, "array", tuple([self.builder.cast(self.bind(node), target.element)
+                                                     for node in argument["A_ArrayExpr"].get("elements", ())]))
+        else:
+            value = self._items(argument["A_ArrayExpr"], has_type=True)
+        if target.composite is not None and "RowExpr" in argument:
+            return self.rows.as_type(value, target, position)
         if target.kind is Kind.TEXT and isinstance(value, plan.Call) and value.type == BIGINT and (
                 function := value.name.removeprefix("to_")) in NAMED_OBJECTS:
             value = self.builder.call(function, [value], position)       # 'item'::regclass::text gives the name
@@ -290,9 +323,10 @@ class ExpressionBinder(BaseExpressionBinder):
 
     def _indirection(self, body: Node) -> plan.Expression:
         """a[1], a[1:2], (a).b"""
-        first, names = body["indirection"][0], names_of(body["arg"].get("ColumnRef", {}).get("fields", []))
-        if len(names) == 1 and "String" in first and self.scope.whole_row(names[0]) is not None:
-            value = self.scope.resolve([names[0], text_of(first)], body["arg"]["ColumnRef"].get("location"))
+        first = body["indirection"][0]
+        relation = self.rows.whole(body["arg"]) if "String" in first else None
+        if relation is not None and relation.document is not None:       # any field of a collection
+            value = self.scope.resolve([relation.alias, text_of(first)], body["arg"]["ColumnRef"].get("location"))
             assert isinstance(value, plan.Expression)
             return self.subscripted(value, body["indirection"][1:])
         if "String" in first and (columns := record_columns(self, body["arg"])) is not None:
@@ -313,8 +347,10 @@ class ExpressionBinder(BaseExpressionBinder):
                 value = plan.Field(ANY, value.document, (*value.path, text_of(step)))
             elif kind == "String" and value.type.kind is Kind.ANY:
                 value = plan.Field(ANY, value, (text_of(step),))
-            else:
-                raise FeatureNotSupported("fields of composite values are not supported")
+            elif kind == "String" and value.type.composite is not None:
+                value = self.builder.field(value, text_of(step))
+            elif kind == "String" or value.type.composite is None:
+                raise WrongObjectType(f"column notation applied to type {value.type}, which is not a composite type")
         return value
 
     def _slices(self, value: plan.Expression, steps: Sequence[Node]) -> plan.Expression:

@@ -9,19 +9,20 @@ from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import (
-    DuplicateAlias, FeatureNotSupported, InvalidColumnReference, UndefinedColumn, UndefinedFunction, UndefinedTable,
+    DuplicateAlias, FeatureNotSupported, InvalidColumnReference, NotInThatState, UndefinedColumn, UndefinedFunction,
+    UndefinedTable,
 )
 from phantomdb.core.query.functions.registry import FunctionKind
-from phantomdb.core.query.planning.facts import facts
+from phantomdb.core.query.planning.facts import ROUTINE, facts
 from phantomdb.core.query.planning.rewrite import outputs, renumbered, transform
 from phantomdb.core.values import BIGINT, BYTES, DOUBLE, Kind
 from phantomdb.frontends.sql import clauses as c
 from phantomdb.frontends.sql import collections, record_sets
 from phantomdb.frontends.sql.binders import BaseQueryBinder, CommonTable
 from phantomdb.frontends.sql.expressions import ExpressionBinder
-from phantomdb.frontends.sql.functions import bind_rows, functions_named
 from phantomdb.frontends.sql.output_names import output_name
 from phantomdb.frontends.sql.parse import Node, kind_of, location_of, names_of, part, text_of
+from phantomdb.frontends.sql.routines.calls import bind_rows
 from phantomdb.frontends.sql.scope import NamedColumns, Relation, Scope
 from phantomdb.frontends.sql.steps import is_step, step_table
 
@@ -204,6 +205,9 @@ class FromBinder:
 
     def stored(self, table: Table, alias: str, as_of: plan.Expression | None = None) -> FromItem:
         """All columns of a table; the optimizer drops unused ones."""
+        if not table.is_populated:
+            raise NotInThatState(f'materialized view "{table.name}" has not been populated; use REFRESH MATERIALIZED '
+                                 "VIEW", table=table.name)
         columns = [self.builder.column(column.type, column.name) for column in table.columns]
         scanned = tuple(plan.ScanColumn(column, stored.id)
                         for column, stored in zip(columns, table.columns, strict=True))
@@ -225,6 +229,7 @@ class FromBinder:
         return self.queries.names.catalog.schema_by_id(relation.schema).name if alias == relation.name else ""
 
     def _view(self, view: View) -> FromItem:
+        self.queries.calls_routines |= bool(facts(view.query.plan).traits & ROUTINE)
         query = renumbered(view.query, self.builder.column, self.queries.new_table)
         relation = Relation(view.name, list(zip(view.column_names, query.columns, strict=True)),
                             self._schema(view, view.name))
@@ -273,13 +278,15 @@ class FromBinder:
                 self.builder, self.queries.names, name, binder.bind_all(arguments),
                 body.get("coldeflist") or definitions["List"]["items"], location_of(body))
             return self._rename(FromItem(tree, Scope([Relation(alias, named)], self.outer)), body.get("alias"))
-        path = names_of(call["FuncCall"]["funcname"]) if is_call else [name]
+        if is_call and (rows := bind_rows(binder, call["FuncCall"], alias)) is not None:
+            tree, named = rows
+            is_value = len(named) == 1 and not body.get("ordinality")
+            if body.get("ordinality"):
+                tree = replace(tree, ordinality=(number := self.builder.column(BIGINT, "ordinality")))
+                named.append(("ordinality", number))
+            return self._rename(FromItem(tree, Scope([Relation(alias, named, is_value=is_value)], self.outer)),
+                                body.get("alias"))
         kind = self.builder.kind_of(name, len(arguments)) if is_call else FunctionKind.SCALAR
-        if (kind is None or len(path) > 1) and path[0] != "pg_catalog" and not body.get("ordinality"):
-            if (rows := bind_rows(binder, path, arguments, alias, location_of(call))) is not None:
-                relation = Relation(alias, rows[1], is_value=len(rows[1]) == 1)
-                return self._rename(FromItem(rows[0], Scope([relation], self.outer)), body.get("alias"))
-            kind = kind if not functions_named(self.queries.names, path) else FunctionKind.SCALAR
         ordinality = None
         if kind is FunctionKind.TABLE:
             tree, columns, shown = self._table_function(name, binder.bind_all(arguments), alias, location_of(call))
@@ -297,7 +304,10 @@ class FromBinder:
         else:
             raise FeatureNotSupported(f"{name} in FROM", position=location_of(call))
         named = [*zip(shown, columns, strict=True)]
-        relation = Relation(alias, named, is_value=len(named) == 1 and ordinality is None)
+        is_value = len(named) == 1 and ordinality is None
+        if len(columns) == 1 and (composite := columns[0].type.composite) is not None:       # unnest() of rows
+            named, is_value = [*zip(composite.names, self.builder.parts(columns[0]).fields, strict=True)], False
+        relation = Relation(alias, named, is_value=is_value)
         if ordinality is not None:
             named.append(("ordinality", ordinality))
         return self._rename(FromItem(tree, Scope([relation], self.outer)), body.get("alias"))

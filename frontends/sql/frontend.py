@@ -11,6 +11,8 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from functools import cache
+from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.text import sql_text
@@ -20,7 +22,7 @@ from phantomdb.core.query.errors import (
 )
 from phantomdb.core.query.fast.statements import FastChange, FastStatement
 from phantomdb.core.query.planning.rewrite import walk
-from phantomdb.core.query.result import Result, RowStream
+from phantomdb.core.query.result import Result, Row, RowStream
 from phantomdb.core.query.values.parameters import own_values
 from phantomdb.frontends.sql import parse
 from phantomdb.frontends.sql.base_session import BaseSqlSession
@@ -32,8 +34,12 @@ from phantomdb.frontends.sql.parse import CHANGES, DEFINITIONS
 from phantomdb.frontends.sql.plan_cache import BoundStatement
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.objects import Function, Table, Trigger
+    from phantomdb.core.query.builder import Builder
     from phantomdb.core.query.live import LiveQuery
     from phantomdb.core.query.session import Session
+    from phantomdb.core.values import Type
+    from phantomdb.frontends.sql.scope import Variables
 
 T = TypeVar("T")
 _WITH_PARAMETERS = {"", "SELECT", "WITH", "VALUES", "INSERT", "UPDATE", "DELETE", "MERGE", "EXPLAIN"}
@@ -189,15 +195,21 @@ class SqlSession(BaseSqlSession):
             raise
         return count
 
-    def call(self, function: int, arguments: Sequence[Any]) -> Any:
-        """What a function with a block returns: see routines.py."""
-        from phantomdb.frontends.sql import routines
-        return routines.call_by_id(self, function, arguments)
+    def call(self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None) -> Any:
+        """The value or the rows of a user's function, for core/query/session_routines.py."""
+        return _routines().call(self, function, arguments, columns)
 
-    def fire(self, table: Any, trigger: Any, *change: Any) -> Any:
-        """What a trigger's function returns: see routines.py."""
-        from phantomdb.frontends.sql import routines
-        return routines.fire(self, table, trigger, *change)
+    def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Any:
+        """The row that a trigger's function returns, for the same."""
+        return _routines().fire(self, table, trigger, operation, new, old)
+
+    def call_procedure(self, procedure: Function, arguments: Sequence[Any]) -> Sequence[Any]:
+        outputs: Sequence[Any] = _routines().call_procedure(self, procedure, arguments)
+        return outputs
+
+    def define(self, statement: parse.Statement, variables: Callable[[Builder], Variables]) -> Result:
+        from phantomdb.frontends.sql import definitions
+        return definitions.run(self, statement, (), variables)
 
     def run(self, statement: parse.Statement, parameters: Parameters = (), key: tuple[Any, ...] | None = None
             ) -> Result:
@@ -269,6 +281,13 @@ class SqlSession(BaseSqlSession):
             return BoundQuery(bound.statement, parameter_values(bound.keys, parameters), bound.version)
 
         return LiveQuery(own.session, bind, mismatches)
+
+
+@cache
+def _routines() -> ModuleType:
+    """Loaded by the first call, and not looked for again by each row."""
+    from phantomdb.frontends.sql.routines import run
+    return run
 
 
 def _lifted(text: str) -> tuple[str, list[Any], list[Any] | None] | None:

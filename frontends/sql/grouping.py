@@ -17,7 +17,8 @@ from typing import Any
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import GroupingError, StatementTooComplex
-from phantomdb.core.query.planning.rewrite import references, substitute, walk
+from phantomdb.core.query.planning.facts import SUBQUERY, facts
+from phantomdb.core.query.planning.rewrite import references, substitute, transform, walk
 from phantomdb.core.values import INT
 from phantomdb.frontends.sql import clauses as c
 from phantomdb.frontends.sql.binders import BaseQueryBinder
@@ -140,7 +141,7 @@ class Grouping:
         """The index of a key, which is added if it is new."""
         expression = self.builder.settle(self._meaning(node))
         for index, item in enumerate(self.keys):
-            if item.expression == expression:
+            if _is_same(item.expression, expression):
                 return index
         if self._has_aggregate([expression]):
             raise GroupingError("aggregate functions are not allowed in GROUP BY", position=location_of(node))
@@ -166,7 +167,7 @@ class Grouping:
 
     def _replace(self, part: Any, inside: bool) -> Any:
         for item in self.keys:
-            if part == item.expression and not isinstance(part, plan.Literal):
+            if _is_same(item.expression, part) and not isinstance(part, plan.Literal):
                 return item.column
         if isinstance(part, plan.AggregateCall):
             if not self._is_own(part, inside):
@@ -193,7 +194,7 @@ class Grouping:
     def _grouping_call(self, call: plan.Call) -> plan.Column:
         indexes = []
         for argument in call.arguments:
-            index = next((index for index, item in enumerate(self.keys) if item.expression == argument), None)
+            index = next((index for index, item in enumerate(self.keys) if _is_same(item.expression, argument)), None)
             if index is None:
                 raise GroupingError("arguments to GROUPING must be grouping expressions of the associated query level")
             indexes.append(index)
@@ -254,6 +255,19 @@ class Grouping:
                 shown = f"{relation}.{inner.name}" if relation else inner.name
                 raise GroupingError(f'column "{shown}" must appear in the GROUP BY clause or be used in an aggregate '
                                     "function", column=inner.name)
+
+
+def _is_same(key: plan.Expression, other: plan.Expression) -> bool:
+    """Whether two expressions are equal, apart from the numbers that their subqueries give to their own columns."""
+    if key.__class__ is not other.__class__ or not facts(key).traits & SUBQUERY:
+        return key == other
+    return _numbered_alike(key) == _numbered_alike(other)
+
+
+def _numbered_alike(expression: plan.Expression) -> plan.Expression:
+    outer, numbers = facts(expression).columns, dict[int, int]()
+    return transform(expression, lambda part: plan.Column(part.type, numbers.setdefault(part.id, -len(numbers)))
+                     if isinstance(part, plan.Column) and part.id not in outer else part)
 
 
 def _key_itself(expression: plan.Expression) -> plan.Expression:

@@ -8,7 +8,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain, Schema, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.query.errors import UndefinedSchema, UndefinedTable, WrongObjectType
-from phantomdb.core.values import Enumeration
+from phantomdb.core.values import Composite, Enumeration
 from phantomdb.frontends.sql import hints
 from phantomdb.frontends.sql.collections import CollectionFields
 from phantomdb.frontends.sql.parse import Node
@@ -87,6 +87,13 @@ class Names:
         if enumeration is not None:
             self.used.add(enumeration.id)
         return enumeration
+
+    def composite(self, path: list[str], position: int | None = None) -> Composite | None:
+        """As enumeration(). The name of a table or view is that of the type of its rows."""
+        composite = self.catalog.find_composite(self.path(".".join(path[:-1]), position), path[-1])
+        if composite is not None:
+            self.used.add(composite.id)
+        return composite
 
     def domain(self, path: list[str], position: int | None = None) -> Domain | None:
         """As enumeration()."""

@@ -174,7 +174,7 @@ class QueryBinder(BaseQueryBinder):
 
     def _values(self, body: Node, outer: Scope | None) -> plan.Query:
         binder = ExpressionBinder(self, Scope(outer=outer), c.VALUES)
-        rows = [binder.bind_all(row["List"]["items"]) for row in body["valuesLists"]]
+        rows = [binder.bind_all(binder.rows.spread(row["List"]["items"])) for row in body["valuesLists"]]
         return self.values(rows, location_of(body["valuesLists"][0]))
 
     def values(self, rows: Sequence[Sequence[plan.Expression]], position: int | None = None) -> plan.Query:

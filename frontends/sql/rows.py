@@ -1,17 +1,17 @@
 """Rows as values: (a, b), ROW(a, b), a whole row by the name of its relation, and subqueries of several columns.
 
-Rows have no type of their own. They can be compared part by part, tested for NULL and turned into JSON; as a value, a
-row is the text that PostgreSQL prints for it: (1,"a b",t).
+Two rows that are written out are compared part by part. Any other row is one value of a composite type
+(core/query/values/records.py), whose NULL fields are equal to each other.
 """
 from __future__ import annotations
 
 from collections.abc import Sequence
 
 from phantomdb.core.query import plan
-from phantomdb.core.query.errors import SyntaxFailure
-from phantomdb.core.values import BOOL, TEXT
+from phantomdb.core.query.errors import CannotCoerce, DatatypeMismatch, SyntaxFailure, UndefinedTable, WrongObjectType
+from phantomdb.core.values import BOOL, TEXT, Type, composed, record
 from phantomdb.frontends.sql.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.parse import Node, kind_of, location_of, text_of
+from phantomdb.frontends.sql.parse import Node, kind_of, location_of, names_of, text_of
 from phantomdb.frontends.sql.scope import Relation
 
 MANY_ROWS = 50                           # of a list: fewer are compared one by one
@@ -101,27 +101,67 @@ class RowBinder:
         """The parts of ROW(a, t.*)."""
         values: list[plan.Expression] = []
         for node in nodes:
-            fields = node["ColumnRef"]["fields"] if "ColumnRef" in node else [{}]
-            relation = self.whole(node) if "A_Star" in fields[-1] else None
-            values += [self.binder.bind(node)] if relation is None else [column for _, column in relation.columns]
+            value = self.binder.bind(node)
+            values += self.builder.parts(value).fields if _has_star(node) else [value]
         return values
 
-    def as_text(self, node: Node) -> plan.Expression:
-        """A row where a single value is expected."""
-        parts, relation = parts_of(node), self.whole(node)
-        if parts is None and relation is None:
-            raise SyntaxFailure("* is not allowed here", position=location_of(node))
-        values = self._parts(parts) if parts is not None else [column for _, column in relation.columns] \
-            if relation is not None else []
-        texts = []
-        for value in map(self.builder.settle, values):
-            text = self.builder.cast(value, TEXT)
-            texts.append(self.builder.call("left", [text, self.builder.literal(1)]) if value.type == BOOL else text)
-        record = self.builder.call("record", [self.builder.array(texts)])
+    def starred(self, node: Node) -> plan.Expression | None:
+        """The row of (expression).* or of a routine's variable.*; None: it is something else."""
+        if not _has_star(node):
+            return None
+        if "A_Indirection" in node:
+            return self.binder.bind(node)
+        variables, names = self.binder.queries.variables, names_of(node["ColumnRef"]["fields"][:-1])
+        row = variables.resolve(self.binder.scope, names) if variables is not None and names else None
+        if row is not None and row.type.composite is None:
+            raise WrongObjectType(f'"{".".join(names)}" is not a row', position=location_of(node))
+        return row
+
+    def spread(self, nodes: list[Node]) -> list[Node]:
+        """VALUES (NEW.*): a node for each field in the place of such a row."""
+        spread: list[Node] = []
+        for node in nodes:
+            if not _has_star(node) or (composite := self.binder.bind(node).type.composite) is None:
+                spread.append(node)
+            else:
+                spread += [{"A_Indirection": {"arg": node, "indirection": [{"String": {"sval": name}}]}}
+                           for name in composite.names]
+        return spread
+
+    def of_star(self, names: list[str], position: int | None) -> plan.Expression:
+        """t.* where a single value is expected."""
+        relation = self.binder.scope.relation(names[-2], "".join(names[-3:-2]), position) if len(names) > 1 else None
         if relation is None:
-            return record
-        missing = self.builder.cast(self.builder.literal(None), TEXT)
-        return self.builder.case([(self.test(values, False), missing)], record)
+            raise UndefinedTable(f'missing FROM-clause entry for table "{names[-2]}"', position=position) \
+                if len(names) > 1 else SyntaxFailure("* is not allowed here", position=position)
+        return self.of_relation(relation)
+
+    def of_relation(self, relation: Relation) -> plan.Expression:
+        """A whole row. The side of an outer join that has no row gives NULL."""
+        names = self.binder.queries.names
+        names.fields.are_decisive |= relation.document is not None
+        values = [column for _, column in relation.columns]
+        type_ = record([name for name, _ in relation.columns], [value.type for value in values])
+        own = None if relation.table is None else names.catalog.composite(relation.table)
+        if own is not None and type_ == record(own.names, own.types):
+            type_ = composed(own)
+        return self.builder.row(type_, values, self.test(values, False))
+
+    def constructed(self, nodes: Sequence[Node]) -> plan.Expression:
+        """ROW(a, b), whose fields are f1, f2, ..."""
+        values = self._parts(nodes)
+        return self.builder.row(record([f"f{number}" for number in range(1, len(values) + 1)],
+                                       [self.builder.settle(value).type for value in values]), values)
+
+    def as_type(self, row: plan.Expression, type_: Type, position: int | None) -> plan.Expression:
+        """ROW(a, b)::type. CannotCoerce."""
+        assert type_.composite is not None
+        fields, types = self.builder.parts(row).fields, type_.composite.types
+        if len(fields) != len(types):
+            raise CannotCoerce(f"cannot cast type record to {type_}", position=position,
+                               detail=f"Input has too {'many' if len(fields) > len(types) else 'few'} columns.")
+        return self.builder.row(type_, [self.builder.cast(field, target, position=position)
+                                        for field, target in zip(fields, types, strict=True)])
 
     def of_subquery(self, query: Node, count: int) -> list[plan.Expression]:
         """(SELECT a, b, ...) as one scalar subquery for each column; it is bound anew for each, so that each has
@@ -135,9 +175,6 @@ class RowBinder:
             column = bound.columns[index]
             scalars.append(plan.Subquery(column.type, plan.SubqueryKind.SCALAR, bound.plan, (column,)))
         return scalars
-
-    def is_row(self, node: Node) -> bool:
-        return parts_of(node) is not None or self.whole(node) is not None
 
     def comparison(self, operator: str, left: Node, right: Node) -> plan.Expression:
         """(a, b) < (c, d): by the first parts that differ."""
@@ -161,32 +198,57 @@ class RowBinder:
             result = plan.Call(BOOL, "or", (builder.compare(strict, a, b), tail))
         return result
 
-    def test(self, values: list[plan.Expression], is_negated: bool) -> plan.Expression:
+    def compared_whole(self, operator: str, left: plan.Expression, right: plan.Expression, position: int | None
+                       ) -> plan.Expression:
+        """Compares values of composite types. A NULL field equals another one, and comes after all values."""
+        builder = self.builder
+        if left.type.composite is None or right.type.composite is None:
+            left, right = builder.compare(operator, left, right, position).arguments
+        if left.type.composite is None:                      # beside a field of a collection
+            return builder.compare(operator, left, right, position)
+        one, other = builder.parts(left), builder.parts(right)
+        if len(one.fields) != len(other.fields):
+            raise DatatypeMismatch("cannot compare record types with different numbers of columns", position=position)
+        result: plan.Expression = plan.TRUE if "=" in operator else plan.FALSE
+        pairs = list(zip(one.fields, other.fields, strict=True))
+        if operator in ("=", "<>"):
+            differ = self._any_differs(pairs)
+            result = differ if operator == "<>" else builder.negate(differ)
+        elif pairs:
+            result = builder.case([(self._any_differs([(a, b)]), builder.call("coalesce", [
+                builder.compare(operator[0], a, b), self.test([b if operator[0] == "<" else a], False)]))
+                for a, b in pairs], result)
+        missing = plan.Call(BOOL, "or", (one.is_null, other.is_null))
+        return plan.Case(BOOL, ((missing, plan.Literal(BOOL, None)),), result)
+
+    def _any_differs(self, pairs: Sequence[tuple[plan.Expression, plan.Expression]]) -> plan.Expression:
+        tests = [self.differ(a, b) if a.type.composite and b.type.composite else
+                 self.builder.call("is distinct from", [a, b]) for a, b in pairs]
+        return plan.Call(BOOL, "or", tuple(tests)) if tests else plan.FALSE
+
+    def test(self, values: Sequence[plan.Expression], is_negated: bool) -> plan.Expression:
         """IS NULL: all are; IS NOT NULL: none is."""
         name = "is not null" if is_negated else "is null"
-        return plan.Call(BOOL, "and", tuple(plan.Call(BOOL, name, (self.builder.settle(value),)) for value in values))
+        tests = tuple(plan.Call(BOOL, name, (self.builder.settle(value),)) for value in values)
+        return plan.Call(BOOL, "and", tests) if tests else plan.TRUE
 
-    def differ(self, left: Node, right: Node) -> plan.Expression | None:
-        """IS DISTINCT FROM of rows; None: the operands are not rows."""
-        lefts, rights = self.values(left), self.values(right)
-        if lefts is None or rights is None:
-            return None
-        if len(lefts) != len(rights):
+    def differ(self, left: plan.Expression, right: plan.Expression) -> plan.Expression:
+        """IS DISTINCT FROM of values of composite types."""
+        one, other = self.builder.parts(left), self.builder.parts(right)
+        if len(one.fields) != len(other.fields):
             raise SyntaxFailure(_UNEQUAL)
-        return plan.Call(BOOL, "or", tuple(self.builder.call("is distinct from", [a, b])
-                                           for a, b in zip(lefts, rights, strict=True)))
+        nulls = [] if one.is_null == other.is_null else [(one.is_null, other.is_null)]
+        return self._any_differs([*zip(one.fields, other.fields, strict=True), *nulls])
 
     def as_json(self, node: Node) -> plan.Expression | None:
-        """A row as an object, the parts of ROW(...) as f1, f2, ...; None: it is not a row."""
-        if (parts := parts_of(node)) is not None:
-            return self._object([(f"f{number}", value) for number, value in enumerate(self._parts(parts), 1)])
-        relation = self.whole(node)
-        if relation is None:
+        """A row that is named or written out, as an object; None: it is something else."""
+        row = self.binder.bind(node) if kind_of(node) in ("RowExpr", "ColumnRef") else None
+        if row is None or row.type.composite is None:
             return None
-        document = self._object(relation.columns)
-        # the side of an outer join that has no row gives NULL
-        missing = self.test([column for _, column in relation.columns], False)
-        return self.builder.case([(missing, self.builder.cast(self.builder.literal(None), document.type))], document)
+        fields, is_null = self.builder.parts(row)
+        document = self._object(list(zip(row.type.composite.names, fields, strict=True)))
+        return document if is_null == plan.FALSE else self.builder.case(
+            [(is_null, plan.Literal(document.type, None))], document)
 
     def _object(self, named: Sequence[tuple[str, plan.Expression]]) -> plan.Expression:
         arguments: list[plan.Expression] = []
@@ -221,6 +283,12 @@ def subquery_of(node: Node) -> Node | None:
         return None
     query: Node = node["SubLink"]["subselect"]
     return query
+
+
+def _has_star(node: Node) -> bool:
+    """t.* or (expression).*"""
+    steps = node["ColumnRef"]["fields"] if "ColumnRef" in node else node.get("A_Indirection", {}).get("indirection")
+    return steps is not None and "A_Star" in steps[-1]
 
 
 def _is_constant(node: Node) -> bool:

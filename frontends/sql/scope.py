@@ -8,7 +8,8 @@
 the next outer scope. """
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import dataclass, field as attribute
@@ -102,6 +103,17 @@ class Scope:
             scope = scope.outer
         return None
 
+    def has(self, parts: Sequence[str]) -> bool:
+        """Whether a name means a column or a whole row here. Fields that a collection is not known to have do not
+        count, unless its name comes first."""
+        if len(parts) > 1:
+            relation = self.relation(parts[-2], parts[0] if len(parts) == 3 else "")
+            return relation is not None and (relation.field is not None or parts[-1] in dict(relation.columns))
+        scope: Scope | None = self
+        while scope is not None and not scope.named(parts[0]):
+            scope = scope.outer
+        return scope is not None or self.relation(parts[0]) is not None
+
     def whole_row(self, name: str) -> Relation | None:
         """The relation of that name, unless it is the name of a column."""
         scope: Scope | None = self
@@ -158,3 +170,32 @@ class Scope:
 
     def _hint(self, name: str) -> str:
         return meant(name, (column for relation in self.relations for column, _ in relation.columns))
+
+
+class Variables(ABC):
+    """The parameters and variables of the routine whose statement is bound. `conflict`: what a name means that is also
+    a column: "column", "variable", or an "error"."""
+
+    conflict = "column"
+
+    @abstractmethod
+    def find(self, names: Sequence[str]) -> Callable[[], plan.Expression] | None:
+        """What binds the variable with these names; None: there is none."""
+
+    @abstractmethod
+    def numbered(self, number: int) -> plan.Expression:
+        """$1, by the number that the parser has given it. UndefinedParameter."""
+
+    def values(self) -> Sequence[object]:
+        """The values of the parameters that stand for variables in the plan."""
+        return ()
+
+    def resolve(self, scope: Scope, names: Sequence[str]) -> plan.Expression | None:
+        """The variable that a name means; None: it is left to the scope. AmbiguousColumn."""
+        bind = self.find(names)
+        if bind is None or self.conflict == "variable" or not scope.has(names):
+            return bind and bind()
+        if self.conflict == "error":
+            raise AmbiguousColumn(f'column reference "{".".join(names)}" is ambiguous', column=names[-1],
+                                  detail="It could refer to either a PL/pgSQL variable or a table column.")
+        return None

@@ -8,6 +8,7 @@ from phantomdb.core.query.errors import AmbiguousColumn, InvalidColumnReference,
 from phantomdb.frontends.sql.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.output_names import output_name
 from phantomdb.frontends.sql.parse import Node, names_of, part, text_of
+from phantomdb.frontends.sql.rows import RowBinder
 from phantomdb.frontends.sql.scope import NamedColumns
 from phantomdb.frontends.sql.set_returning import record_columns
 
@@ -21,6 +22,9 @@ def select_item(target: Node, binder: BaseExpressionBinder) -> NamedColumns:
             columns := record_columns(binder, node["A_Indirection"]["arg"])) is not None:
         return columns
     fields = node["ColumnRef"]["fields"] if "ColumnRef" in node else ()
+    if (row := RowBinder(binder).starred(node)) is not None and row.type.composite is not None:
+        return [(name, binder.builder.settle(field))
+                for name, field in zip(row.type.composite.names, binder.builder.parts(row).fields, strict=True)]
     if not fields or "A_Star" not in fields[-1]:
         return [(body["name"] if "name" in body else output_name(node), binder.bind(node))]
     position = node["ColumnRef"].get("location")

@@ -14,17 +14,22 @@ from phantomdb.frontends.sql.scope import NamedColumns
 def bind_set_call(binder: BaseExpressionBinder, name: str, arguments: list[plan.Expression], position: int | None
                   ) -> plan.Expression:
     """SELECT unnest(a): a lateral join with the function. GROUP BY unnest(a) means the same call."""
+    call = binder.builder.call(name, arguments, position)
+    function = plan.TableFunction(name, call.arguments, (binder.builder.column(call.type, name),))
+    return joined_call(binder, function, position).columns[0]
+
+
+def joined_call(binder: BaseExpressionBinder, function: plan.TableFunction, position: int | None) -> plan.TableFunction:
+    """Joins a function to the rows of the SELECT list, unless the same call has been joined."""
     clause, set_calls = binder.clause, binder.queries.set_calls
     if (clause is not c.SELECT and clause is not c.GROUP_BY) or not set_calls:
         raise FeatureNotSupported(f"set-returning functions are not allowed in {clause.name}", position=position)
-    call = binder.builder.call(name, arguments, position)
-    if clause is c.GROUP_BY:
+    if clause is c.GROUP_BY or len(function.columns) > 1:
         for earlier in set_calls[-1]:
-            if (earlier.name, earlier.arguments) == (name, call.arguments):
-                return earlier.columns[0]
-    column = binder.builder.column(call.type, name)
-    set_calls[-1].append(plan.TableFunction(name, call.arguments, (column,)))
-    return column
+            if (earlier.name, earlier.arguments) == (function.name, function.arguments):
+                return earlier
+    set_calls[-1].append(function)
+    return function
 
 
 def record_columns(binder: BaseExpressionBinder, node: Node) -> NamedColumns | None:

@@ -8,13 +8,14 @@ names belong to the program. Some settings accept only their own value: clients 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
+from contextlib import contextmanager
 from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core.query.context import POSTGRESQL_VERSION
+from phantomdb.core.query.context import POSTGRESQL_VERSION, Configuration
 from phantomdb.core.query.errors import (
     FeatureNotSupported, InvalidParameterValue, InvalidTransactionState, SyntaxFailure, UndefinedObject,
 )
@@ -291,6 +292,37 @@ def set_value(session: Session, name: str, value: str | None, *, is_local: bool 
             setting.effect(session, shown)
 
     session.configure(change, is_local=is_local)
+
+
+@contextmanager
+def overridden(session: Session, settings: Sequence[tuple[str, str]]) -> Iterator[None]:
+    """The SET clauses of a function, for the time of a call."""
+    before, path = [(name, session.settings.get(name)) for name, _ in settings], session.search_path
+    try:
+        for name, value in settings:
+            set_value(session, name, value, is_local=True)
+        yield
+    finally:
+        for name, old in before:
+            set_value(session, name, old, is_local=True)
+            if name == "search_path":                        # a program may have set it without SET
+                session.search_path = path
+
+
+def stored_setting(node: Node, configuration: Configuration | None) -> tuple[str, str | None]:
+    """(name, value) of the SET clause of a function; None: RESET. Errors as of set_value()."""
+    name = node.get("name", "").lower()
+    if node["kind"] not in ("VAR_SET_VALUE", "VAR_SET_CURRENT"):
+        return name, None
+    setting = SETTINGS.get(name)
+    if setting is None and "." not in name:
+        raise UndefinedObject(f'unrecognized configuration parameter "{name}"')
+    if setting is not None and (setting.is_fixed or name.startswith("transaction_")):
+        raise InvalidParameterValue(f'parameter "{name}" cannot be changed')
+    if node["kind"] == "VAR_SET_CURRENT":
+        return name, configuration and configuration.show(name)
+    value = _written_value(name, node["args"])
+    return name, value if setting is None else setting.check(value)
 
 
 def _set_transaction(session: Session, name: str, setting: Setting, value: str | None) -> None:

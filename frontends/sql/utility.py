@@ -225,17 +225,18 @@ def _do(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Para
     if not sql.session.in_transaction:
         from phantomdb.frontends.sql import texts
         return texts.run_together(sql, [statement], is_kept=False, is_undone=False)
-    from phantomdb.frontends.sql import routines
-    routines.run_block(sql, options["as"])
+    from phantomdb.frontends.sql.routines.run import run_block
+    run_block(sql, options["as"])
     return Result(tag="DO")
 
 
 def _call(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     """A procedure, in a transaction of its own where there is none."""
-    from phantomdb.frontends.sql import routines, texts
+    from phantomdb.frontends.sql import texts
+    from phantomdb.frontends.sql.routines.run import run_call
     if not sql.session.in_transaction:
         return texts.run_together(sql, [statement], is_kept=False, is_undone=False, parameters=parameters)
-    return routines.run_call(sql, node, *sql.bindings(statement, parameters))
+    return run_call(sql, statement, node, parameters)
 
 
 _Handler = Callable[[BaseSqlSession, Statement, Node, Parameters], Result]

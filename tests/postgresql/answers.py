@@ -60,7 +60,7 @@ def theirs(connection: psycopg.Connection[Any], sql: str) -> Answer | Refusal:
     except psycopg.Error as error:
         return Refusal(error.sqlstate or "", str(error).split("\n")[0])
     described = cursor.description or []
-    types = [_TYPES.get(column.type_code, "enumerated") for column in described]
+    types = [_TYPES.get(column.type_code, "own") for column in described]
     return Answer([column.name for column in described], types, rows)
 
 
@@ -75,6 +75,8 @@ def ours(session: SqlSession, sql: str) -> Answer | Refusal:
 
 
 def _name(type_: Type) -> str:
+    if type_.composite is not None:
+        return "own" if type_.composite.id else "record"
     if type_.kind is Kind.TEXT and type_.length is None and not type_.form:
         return "text"
     name = str(type_).split("(")[0]

@@ -19,7 +19,7 @@ def sql() -> Iterator[SqlSession]:
 def test_notices_reach_the_program(sql: SqlSession) -> None:
     sql.execute("DO $$ BEGIN FOR i IN REVERSE 2..1 LOOP "
                 "RAISE NOTICE '% is %%%, %', '%' || i, i > 1, null; END LOOP; END $$")
-    assert sql.notices == ["%2 is %true, <NULL>", "%1 is %false, <NULL>"]
+    assert sql.notices == ["%2 is %t, <NULL>", "%1 is %f, <NULL>"]
 
 
 def test_a_loop_without_end_is_refused(sql: SqlSession) -> None:

@@ -144,9 +144,9 @@ def test_columns_that_are_refused(column: str, state: str) -> None:
 
 @pytest.mark.parametrize("text", [
     "create table t (a int) partition by range (a)", "create table t () inherits (item)", "create table t of x",
-    "create extension x", "create type e as (a int)",
+    "create extension x", "create type e as range (subtype = int)",
     "create function f() returns int language c as 'x'",
-    "create trigger x before truncate on item execute function f()",
+    "create trigger x before insert on item execute function f()",
     "create role x", "create view v as select 1 with check option",
     "create schema authorization x",
     "create schema x authorization y", "create database x owner y", "drop database x with (force)",
@@ -434,7 +434,7 @@ def test_alter_if_exists(sql: Sql) -> None:
 @pytest.mark.parametrize(("action", "state"), [
     ("alter a type serial", "42704"), ("alter nix type bigint", "42703"), ("set schema x", "3F000"),
     ("alter a add generated always as identity", "42P16"), ("set (nix = 3)", "22023"),
-    ("enable trigger x", "0A000"), ("inherit x", "0A000"), ("alter constraint x deferrable", "0A000"),
+    ("enable replica trigger x", "0A000"), ("inherit x", "0A000"), ("alter constraint x deferrable", "0A000"),
     ("alter a set default b", "0A000"),
     ("alter nix set default 1", "42703"), ("alter a set default 'x'", "22P02"), ("drop nix", "42703"),
     ("add constraint u unique using index i", "42704"), ("rename constraint nix to x", "42704"), ("rename nix to x",

@@ -95,7 +95,7 @@ def test_values(sql: SqlSession, text: str, parameters: list[Any], expected: tup
 @pytest.mark.parametrize(("text", "sqlstate"), [
     ("SELECT (1, 2) = (1, 2, 3)", "42601"), ("SELECT (1, 2) = (SELECT 1)", "42601"),
     ("SELECT (1, 2) = (SELECT i, i FROM generate_series(1, 2) i)", "21000"), ("SELECT nothing.x FROM j", "42P01"),
-    ("SELECT nothing FROM j", "42703"), ("SELECT name FROM c, c d", "42702"), ("SELECT (id).x FROM j", "0A000"),
+    ("SELECT nothing FROM j", "42703"), ("SELECT name FROM c, c d", "42702"), ("SELECT (id).x FROM j", "42809"),
     ("SELECT make_interval(days => 1, days => 2)", "42883"), ("SELECT lower(x => 'a')", "0A000"),
     ("SELECT make_interval(days => 1, 2)", "42601"), ("SELECT current_setting('nothing')", "42704"),
     ("SELECT set_config('server_version', '1', false)", "22023"),

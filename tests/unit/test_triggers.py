@@ -44,8 +44,8 @@ def test_they_run_for_whoever_writes() -> None:
 
 
 @pytest.mark.parametrize(("body", "event", "state"), [
-    ("new.a = 1; return new;", "AFTER TRUNCATE", "0A000"), ("new.b = 1; return new;", "BEFORE INSERT", "42703"),
-    ("new.a = now(); return new;", "BEFORE INSERT", "42804")])
+    ("new.a = 1; return new;", "AFTER TRUNCATE", "0A000"), ("return new;", "INSTEAD OF INSERT", "42809"),
+    ("return new;", "BEFORE UPDATE OF b", "42703")])
 def test_what_is_refused_leaves_the_table_as_it_is(body: str, event: str, state: str) -> None:
     with phantomdb.open("/x", file_system=MemoryFileSystem()) as db:
         db.sql("CREATE TABLE t (a int)")

@@ -53,7 +53,7 @@ def lock_table(session: SessionState, rows: RowTransaction, table: int, *, waits
     LockNotAvailable, RetryableConflict, InsufficientPrivilege."""
     session.require(Role.WRITER, "lock tables")
     start, stop = id_range(table)
-    _Locks(rows, session.lock_timeout_s).take(start, waits)
+    _Locks(session, rows).take(start, waits)
     session.refresh(rows)
     rows.fence(table)
     cover_validated(rows.space, start, stop)
@@ -62,8 +62,8 @@ def lock_table(session: SessionState, rows: RowTransaction, table: int, *, waits
 class _Locks:
     """The locks of one statement. Keys are the store's, without the prefix of rows."""
 
-    def __init__(self, rows: RowTransaction, timeout_s: float) -> None:
-        self._rows, self._timeout_s = rows, timeout_s
+    def __init__(self, session: SessionState, rows: RowTransaction) -> None:
+        self._session, self._rows, self._timeout_s = session, rows, session.lock_timeout_s
         self.held: set[bytes] = set()
         self.passed_by: set[bytes] = set()
 
@@ -76,6 +76,7 @@ class _Locks:
                 raise
             raise LockNotAvailable("another transaction has locked it") from None
         self.held.add(key)
+        self._session.note_lock(self._rows, key)
 
     def try_take(self, key: bytes) -> bool:
         try:
@@ -92,7 +93,7 @@ class _LockingQuery:
         assert query.locks is not None
         self._executor, self._rows, self._parameters = executor, rows, parameters
         self._clause = query.locks
-        self._locks = _Locks(rows, executor.session.lock_timeout_s)
+        self._locks = _Locks(executor.session, rows)
         self._width = len(query.columns)
         self._layouts = [rows.layout(lock.table) for lock in query.locks.rows]
         self._skipped, self._count = 0, None

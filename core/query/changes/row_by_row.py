@@ -11,7 +11,8 @@ from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import CardinalityViolation, FeatureNotSupported
-from phantomdb.core.query.planning.rewrite import outputs, references
+from phantomdb.core.query.planning.facts import WRITES, facts
+from phantomdb.core.query.planning.rewrite import outputs, references, substitute
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.tables.rows import DEFAULT
@@ -74,7 +75,15 @@ def _delete_source(statement: plan.Delete) -> _Source:
 
 
 def _insert_source(statement: plan.Insert) -> _Source:
-    return _source(statement.source, _used_columns(statement, statement.source), statement.assignments)
+    node, assignments = statement.source, statement.assignments
+    if isinstance(node, plan.Project) and any(facts(item.expression).traits & WRITES for item in node.items):
+        items, meanings = list[plan.Item](), dict[int, plan.Expression]()
+        for item in node.items:
+            meanings[item.column.id] = _computed_early(item.expression, items)
+        node = plan.Project(node.input, tuple(items))
+        assignments = substitute(assignments, lambda part, _: meanings.get(part.id) if isinstance(part, plan.Column)
+                                 else None)
+    return _source(node, _used_columns(assignments, node), assignments)
 
 
 def _merge_source(statement: plan.Merge) -> _Source:
@@ -143,16 +152,17 @@ class _Change:
 
     def insert(self, statement: plan.Insert, parameters: Sequence[Sequence[Any]] | None = None) -> Result:
         """`parameters`: VALUES is run for each of these, as one statement."""
-        columns = _used_columns(statement, statement.source)
-        build = self._builder(statement.assignments, columns, from_default=True)
+        read = _insert_source(statement) if isinstance(statement.source, plan.Values) else \
+            self.executor.prepared.derived(statement, _insert_source)
+        columns = read.columns
+        build = self._builder(read.assignments, columns, from_default=True)
         give = self._returner(statement.returning, columns)
         conflict = self._conflict(statement.on_conflict)
         source: Iterable[Row]
         if isinstance(statement.source, plan.Values):
             source = self._written_rows(statement.source, columns, parameters)
         else:
-            query = self.executor.prepared.derived(statement, _insert_source).query
-            source = self.executor.rows_of(query, self.rows, self.parameters)
+            source = self.executor.rows_of(read.query, self.rows, self.parameters)
         for row in source:
             self.has_changed = 0
             stored = self.writer.insert(build(row, None), conflict)
@@ -348,11 +358,22 @@ def _computed(assignments: Sequence[plan.Assignment]) -> tuple[list[plan.Item], 
     for assignment in assignments:
         expression = assignment.expression
         if not isinstance(expression, (plan.Default, plan.Literal)):
-            column = plan.extra_column(expression.type, f"value {assignment.target}")
-            items.append(plan.Item(column, expression))
-            expression = column
+            expression = _computed_early(expression, items, f"value {assignment.target}")
         replaced.append(plan.Assignment(assignment.target, expression))
     return items, replaced
+
+
+def _computed_early(expression: plan.Expression, items: list[plan.Item], name: str = "") -> plan.Expression:
+    """Adds what the source computes of an expression to `items`, and returns the rest: the calls of functions that may
+    change rows. They wait until their row is written, so that they see the rows before it."""
+    def computed(part: plan.Expression) -> plan.Expression:
+        items.append(plan.Item(plan.extra_column(part.type, name), part))
+        return items[-1].column
+
+    if not facts(expression).traits & WRITES:
+        return computed(expression)
+    return substitute(expression, lambda part, _: computed(part) if isinstance(part, plan.Column | plan.Subquery)
+                      else None)
 
 
 def _with_items(node: plan.Node, items: Sequence[plan.Item], columns: Sequence[plan.Column]) -> plan.Node:
@@ -369,6 +390,6 @@ def _returned_columns(statement: plan.Update | plan.Delete) -> list[plan.Column]
     return [column for column in outputs(statement.source) if column.id in wanted]
 
 
-def _used_columns(statement: plan.Insert, source: plan.Node) -> list[plan.Column]:
-    wanted = references(tuple(item.expression for item in statement.assignments))
+def _used_columns(assignments: Sequence[plan.Assignment], source: plan.Node) -> list[plan.Column]:
+    wanted = references(tuple(item.expression for item in assignments))
     return [column for column in outputs(source) if column.id in wanted]

@@ -16,7 +16,7 @@ from phantomdb.core.query.errors import (
 from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.strings import hasher, overlay, substring
 from phantomdb.core.query.values import casts
-from phantomdb.core.values import BIGINT, BYTES, INT, TEXT
+from phantomdb.core.values import BIGINT, BYTES, INT, SMALLINT, TEXT, UUID_TYPE
 
 scalar("||", (BYTES, BYTES), BYTES, lambda a, b: a + b, "({0} || {1})", "the two joined")
 for _name in ("length", "octet_length"):
@@ -159,6 +159,10 @@ scalar("encode", (BYTES, TEXT), TEXT, lambda data, name: _codec_named(_ENCODERS,
        "bytes as text in hex, base64 or escape format")
 scalar("decode", (TEXT, TEXT), BYTES, lambda text, name: _codec_named(_DECODERS, name)(text), None,
        "bytes from text in hex, base64 or escape format")
+scalar("int2send", (SMALLINT,), BYTES, lambda number: number.to_bytes(2, signed=True), None, "its bytes, highest first")
+scalar("int4send", (INT,), BYTES, lambda number: number.to_bytes(4, signed=True), None, "its bytes, highest first")
+scalar("int8send", (BIGINT,), BYTES, lambda number: number.to_bytes(8, signed=True), None, "its bytes, highest first")
+scalar("uuid_send", (UUID_TYPE,), BYTES, lambda value: value.bytes, None, "its bytes")
 scalar("convert_from", (BYTES, TEXT), TEXT, _convert_from, None, "the text that bytes in an encoding hold")
 scalar("convert_to", (TEXT, TEXT), BYTES, _convert_to, None, "the bytes of a text in an encoding")
 scalar("convert", (BYTES, TEXT, TEXT), BYTES,

@@ -26,7 +26,7 @@ NAMES = {
         bit_length, substring, substr, overlay, left, right, split_part, strpos, position, starts_with, ^@, lpad,
         rpad, ltrim, rtrim, btrim, trim, repeat, replace, translate, reverse, ascii, chr, md5, to_hex,
         pg_client_encoding, normalize, is_normalized, unistr, hashtext"""),
-    "quoting": _names("quote_ident, quote_literal, quote_nullable, format, parse_ident, record"),
+    "quoting": _names("quote_ident, quote_literal, quote_nullable, format, parse_ident, record, record field"),
     "patterns": _names("""
         like, not like, ~~, !~~, ilike, not ilike, ~~*, !~~*, like start, like end, similar to, not similar to, ~,
         !~, ~*, !~*, regexp_match, regexp_count, regexp_instr, regexp_like, regexp_replace, regexp_split_to_array,
@@ -34,7 +34,7 @@ NAMES = {
     "binary": _names("""
         ||, length, octet_length, bit_length, bit_count, substring, substr, overlay, position, strpos, ltrim,
         rtrim, btrim, trim, get_bit, get_byte, set_bit, set_byte, md5, sha224, sha256, sha384, sha512, encode, decode,
-        convert_from, convert_to, convert"""),
+        convert_from, convert_to, convert, int2send, int4send, int8send, uuid_send"""),
     "moments": _names("""
         +, -, negate, *, /, extract, date_part, date_trunc, date_bin, isfinite, age, overlaps, make_interval,
         justify_days, justify_hours, justify_interval, make_date, make_time, make_timestamp, make_timestamptz,
@@ -64,7 +64,7 @@ NAMES = {
     "subscripts": _names("with element, with slice, with member"),
     "conditional": _names("coalesce, greatest, least, nullif, num_nulls, num_nonnulls, under condition"),
     "documents": _names("document_matches"),
-    "routines": _names("call routine, routine rows"),
+    "routines": _names("call routine, routine rows, pg_trigger_depth"),
     "fields": _names("""
         has all elements, has any element, whole document, set fields, document id, document fields, read
         document, short float, must be there, exact int, clock in utc, moment in utc"""),

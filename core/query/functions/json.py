@@ -31,7 +31,7 @@ from phantomdb.core.query.functions.registry import (
     Volatility,
     register,
 )
-from phantomdb.core.query.values.casts import writer
+from phantomdb.core.query.values.casts import fields_of, writer
 from phantomdb.core.query.values.dynamic_types import type_of
 from phantomdb.core.query.values.json import read_json
 from phantomdb.core.query.values.moments import write_timestamptz
@@ -74,6 +74,8 @@ def document_of(value: Any, type_: Type) -> Any:
         case Kind.TIMESTAMPTZ:
             written = write_timestamptz(value).replace(" ", "T")
             return written if ":" in written[-3:] or written.endswith("infinity") else written + ":00"
+        case Kind.TEXT if (row := type_.composite) is not None:
+            return dict(zip(row.names, map(document_of, fields_of(value, row), row.types), strict=True))
         case Kind.JSON | Kind.BOOL | Kind.INT | Kind.TEXT:
             return value
     return writer(type_)(value)

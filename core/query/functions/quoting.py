@@ -11,7 +11,8 @@ from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.registry import Like
 from phantomdb.core.query.values import casts
 from phantomdb.core.query.values.lengths import limited
-from phantomdb.core.values import BOOL, TEXT, Type, array
+from phantomdb.core.query.values.records import read_record, write_record
+from phantomdb.core.values import BOOL, INT, TEXT, Type, array
 
 # Words that need quotes as names: PostgreSQL's reserved ones, and those that cannot name a column or function.
 _KEYWORDS = frozenset("""
@@ -131,11 +132,10 @@ def parse_ident(text: str, is_strict: bool = True) -> list[str]:
 scalar("parse_ident", (TEXT, BOOL), array(TEXT), parse_ident, None, "the parts of a qualified name", optional=1)
 
 
-def _record(fields: list[str | None]) -> str:
-    """The text of a row, as PostgreSQL writes it: NULL is empty, and ambiguous values are quoted."""
-    return "(" + ",".join("" if field is None else field if _PLAIN_FIELD.fullmatch(field) else
-                          '"' + field.replace("\\", "\\\\").replace('"', '""') + '"' for field in fields) + ")"
+def _record_field(text: str, position: int) -> str | None:
+    fields = read_record(text)
+    return fields[position] if position < len(fields) else None
 
 
-_PLAIN_FIELD = pattern(r'[^\s"\\(),]+')
-scalar("record", (array(TEXT),), TEXT, _record, None, "a row as text")
+scalar("record", (array(TEXT),), TEXT, write_record, None, "a row as text")
+scalar("record field", (Like.ANY, INT), TEXT, _record_field, None, "the text of a field of a row, counted from 0")

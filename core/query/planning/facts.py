@@ -24,7 +24,9 @@ CONTEXT = 16                             # it depends on the time, a setting or 
 FIELD = 32                               # a field of a document
 PARAMETER = 64
 ELSEWHERE = 128  # it reads rows other than current ones of tables: generated, of the catalog, of the past
-RECORD = 256                             # only the row executor has it: stored records, functions with blocks
+RECORD = 256                             # only the row executor has it: stored records, calls of users' functions
+ROUTINE = 512                            # it calls a function that a user has defined
+WRITES = 1024                            # ... which may change rows
 
 _NONE: frozenset[int] = frozenset()
 
@@ -63,6 +65,11 @@ def facts(part: plan.Part) -> Facts:
     return result
 
 
+def traits_of(statement: plan.Statement) -> int:
+    """The traits of all parts of a statement."""
+    return _of_parts(statement).traits
+
+
 def _of_literal(literal: Any) -> Facts:
     return _OF_NULL if literal.value is None else NOTHING
 
@@ -74,7 +81,7 @@ def _of_column(column: Any) -> Facts:
 def _of_call(call: Any) -> Facts:
     volatility = volatility_of(call.name, call.arguments)
     traits = 0 if volatility is Volatility.IMMUTABLE else CONTEXT if volatility is Volatility.STABLE else \
-        CONTEXT | VOLATILE | (RECORD if call.name == "call routine" else 0)
+        _of_routine(call) if call.name == "call routine" else CONTEXT | VOLATILE
     columns = _NONE
     for argument in call.arguments:
         if argument.__class__ is plan.Literal:
@@ -86,6 +93,11 @@ def _of_call(call: Any) -> Facts:
         if argument_facts.columns is not columns:
             columns = columns | argument_facts.columns if columns else argument_facts.columns
     return Facts(columns, traits)
+
+
+def _of_routine(call: Any) -> int:
+    may_write = call.arguments[1].value
+    return CONTEXT | RECORD | ROUTINE | (VOLATILE | WRITES if may_write else 0)
 
 
 def _of_cast(cast: Any) -> Facts:
@@ -151,7 +163,7 @@ def _of_parts(part: Any) -> Facts:
     """The facts of any other part: what its parts read, except columns that it or its inputs create."""
     columns: set[int] = set()
     created: set[int] = set()
-    traits = _TRAITS.get(part.__class__, 0) | (RECORD if getattr(part, "name", "") == "routine rows" else 0)
+    traits = _TRAITS.get(part.__class__, 0) | (_of_routine(part) if getattr(part, "name", "") == "routine rows" else 0)
     waiting = [getattr(part, name) for name in reading_names(part.__class__)]
     while waiting:
         item = waiting.pop()

@@ -311,10 +311,11 @@ class _Optimizer(_Pusher):
 
     @staticmethod
     def kept(items: tuple[Any, ...], read: Read) -> tuple[Any, ...]:
-        """The items whose columns are read."""
+        """The items whose columns are read, and those that may change rows."""
         if read is None:
             return items
-        kept = tuple([item for item in items if item.column.id in read])
+        kept = tuple([item for item in items if item.column.id in read or (
+            item.__class__ is plan.Item and facts(item.expression).traits & traits.WRITES)])
         return items if len(kept) == len(items) else kept
 
     def alone(self, node: Any, read: Read) -> plan.Node:

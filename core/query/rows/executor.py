@@ -23,8 +23,8 @@ from phantomdb.core._ext.rows.row_operators import ComputeRows, FilterRows, Limi
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import InvalidLimit, InvalidOffset, StatementTooComplex
-from phantomdb.core.query.planning.facts import RECORD, SUBQUERY, VOLATILE, facts
-from phantomdb.core.query.planning.optimizer import conjuncts, push_into
+from phantomdb.core.query.planning.facts import RECORD, SUBQUERY, VOLATILE, WRITES, facts
+from phantomdb.core.query.planning.optimizer import conjuncts, filtered, push_into
 from phantomdb.core.query.planning.rewrite import reading_names
 from phantomdb.core.query.rows.common import CommonTables
 from phantomdb.core.query.rows.parts import (
@@ -121,6 +121,7 @@ class _Preparer:
         self.known: dict[int, TableFigures] = {}
         self.needs_rows = False
         self.is_repeated = False
+        self._is_beside_writes = bool(facts(query.plan).traits & WRITES)
         self._uses: Counter[int] = Counter()
         self._users: set[int] = set()                        # ids of the expressions counted in _uses
         # values include the conditions, so that their ids stay unique
@@ -184,6 +185,8 @@ class _Preparer:
 
     def node(self, node: plan.Node, wanted: Preference | None = None) -> PhysicalNode:
         """The cheapest physical node for `node`. NotForRows: this executor cannot run it."""
+        if self._is_beside_writes and not facts(node).traits & WRITES and not isinstance(node, plan.Values):
+            return self.collected(node, wanted)
         match node:
             case plan.Scan():
                 from phantomdb.core.query.rows import scans
@@ -210,6 +213,9 @@ class _Preparer:
             case plan.TableFunction():
                 from phantomdb.core.query.rows import functions
                 return functions.table_function(self, node)
+            case plan.VirtualTable() if facts(self.query.plan).traits & RECORD:
+                from phantomdb.core.query.rows import functions
+                return functions.virtual_table(self, node)
             case plan.RowsByKey():
                 from phantomdb.core.query.rows import scans
                 return scans.by_key(self, node)
@@ -224,6 +230,20 @@ class _Preparer:
                 return self.common_scan(node)
         raise NotForRows
 
+    def collected(self, node: plan.Node, wanted: Preference | None) -> PhysicalNode:
+        """Reads all rows before it gives the first, so that it does not meet what functions write for them."""
+        self._is_beside_writes = False
+        try:
+            below = self.node(node, wanted)
+        finally:
+            self._is_beside_writes = True
+
+        def make(assembly: Assembly) -> Operator:
+            return SortRows(assembly.operator(below), [], assembly.unique_slots(below.columns))
+
+        return PhysicalNode("Materialize", make, below.columns, below.rows, below.cost + below.rows * ROW_COST, [below],
+                            None, below.order, below.fixed)
+
     def values(self, node: plan.Values) -> PhysicalNode:
         def make(assembly: Assembly) -> Operator:
             rows = [assembly.expressions(row) for row in node.rows]
@@ -235,6 +255,10 @@ class _Preparer:
 
     def filter(self, node: plan.Filter, wanted: Preference | None) -> PhysicalNode:
         conditions = conjuncts(node.condition)
+        if facts(node.condition).traits & WRITES:            # these come last, and see the rows that are left
+            last = [condition for condition in conditions if facts(condition).traits & WRITES]
+            first = [condition for condition in conditions if not facts(condition).traits & WRITES]
+            return self.filtered(self.node(filtered(node.input, first)), last)
         joins = [condition for condition in conditions if _is_semi_join(condition)]
         if joins:
             conditions, wanted = [condition for condition in conditions if not _is_semi_join(condition)], None

@@ -1,16 +1,19 @@
-"""Table functions in the row executor: generate_series(1, 3), unnest(t.tags), jsonb_each(doc)."""
+"""Rows that the row executor does not read from tables: generate_series(1, 3), unnest(t.tags), pg_class."""
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from functools import partial
 from typing import Any
 
 from phantomdb.core._ext.rows.row_operators import FunctionRows, Operator
-from phantomdb.core.query import plan
+from phantomdb.core.query import context, plan
 from phantomdb.core.query.errors import QueryError
 from phantomdb.core.query.functions.registry import FunctionKind, Volatility, resolve
+from phantomdb.core.query.planning.facts import facts
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, NotForRows, PhysicalNode, Preparer
 
 UNKNOWN_ROWS = 10.0                      # assumed for a function
+CATALOG_ROWS = 100.0                     # ... and for a table of the catalog
 
 
 def table_function(preparer: Preparer, node: plan.TableFunction) -> PhysicalNode:
@@ -36,12 +39,45 @@ def table_function(preparer: Preparer, node: plan.TableFunction) -> PhysicalNode
 
     def make(assembly: Assembly) -> Operator:
         arguments = assembly.expressions(node.arguments)
-        return FunctionRows(lambda frame: rows([argument(frame) for argument in arguments]), assembly.block(columns))
+        kept, key = assembly.context.kept, object()
+
+        def call(frame: Sequence[Any]) -> Iterable[tuple[Any, ...]]:
+            return rows([argument(frame) for argument in arguments])
+
+        def call_once(frame: Sequence[Any]) -> Any:
+            if key not in kept:
+                kept[key] = list(call(frame))
+            return kept[key]
+
+        is_once = node.name in plan.ROUTINE_CALLS and not facts(node).columns     # however many rows it is joined to
+        return FunctionRows(call_once if is_once else call, assembly.block(columns))
 
     subplans = preparer.subplans(node.arguments)
     count = _row_count(node)
     return PhysicalNode(f"Function Scan on {node.name}", make, columns, count,
                         ROW_COST * (1.0 + count) + sum(subplan.cost for subplan in subplans), subplans)
+
+
+def virtual_table(preparer: Preparer, node: plan.VirtualTable) -> PhysicalNode:
+    """A table of pg_catalog or information_schema, in a query that the vector executor cannot run."""
+    from phantomdb.core.catalog import virtual
+    schema, _, name = node.name.rpartition(".")
+    table, columns = virtual.find(schema, name), tuple([item.column for item in node.columns])
+    assert table is not None
+
+    def make(assembly: Assembly) -> Operator:
+        assembly.needs_rows, evaluation, key = True, assembly.context, object()
+
+        def call(_frame: Sequence[Any]) -> Any:
+            if key not in evaluation.kept:
+                fields = partial(preparer.engine.fields.columns, rows=evaluation.rows)
+                rows = table.rows(virtual.VirtualContext(preparer.catalog, context.current().database, columns=fields))
+                evaluation.kept[key] = [tuple([row[item.stored] for item in node.columns]) for row in rows]
+            return evaluation.kept[key]
+
+        return FunctionRows(call, assembly.block(columns))
+
+    return PhysicalNode(f"Scan on {node.name}", make, columns, CATALOG_ROWS, ROW_COST * CATALOG_ROWS)
 
 
 def _row_count(node: plan.TableFunction) -> float:

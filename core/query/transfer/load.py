@@ -284,7 +284,7 @@ def _may_ingest(rows: RowTransaction, number: int) -> bool:
     """Whether the table is empty and nothing about it needs to see its own new rows."""
     layout = rows.layout(number)
     keys = layout.table.foreign_keys
-    if any(trigger.is_block for trigger in layout.table.triggers):
+    if any(trigger.is_block and trigger.is_enabled for trigger in layout.table.triggers):
         return False
     if any(other.first_interval is not None for other in (layout.keys, *(index.keys for index in layout.indexes))):
         return False                     # equal intervals can have different keys

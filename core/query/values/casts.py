@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import datetime
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from decimal import Decimal
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
@@ -28,8 +28,10 @@ from phantomdb.core.query.values import intervals, moments, numbers
 from phantomdb.core.query.values.arrays import read_array, write_array
 from phantomdb.core.query.values.dynamic_types import DOCUMENT_TYPES, type_of
 from phantomdb.core.query.values.json import read_json, text_of_json_string, write_json
+from phantomdb.core.query.values.records import malformed, read_record, write_record
 from phantomdb.core.values import (
     TEXT,
+    Composite,
     Enumeration,
     Interval,
     Kind,
@@ -55,6 +57,8 @@ def caster(source: Type, target: Type, is_explicit: bool = False) -> Caster:
     """The function that converts a value; None stays None."""
     if source == target or source.kind is Kind.NULL or target.kind in (Kind.ANY, Kind.NULL):
         return _same
+    if target.composite is not None and source.kind is Kind.TEXT:
+        return _optional(_record_caster(source, target.composite, is_explicit))
     if source.form == "inet" and target.kind is Kind.TEXT and not target.form:
         from phantomdb.core.query.values.addresses import interface_of
         fit = _text_caster(TEXT, target, is_explicit)
@@ -191,7 +195,7 @@ _READERS: dict[Kind, Callable[[Type], Caster]] = {
     Kind.UUID: lambda _: read_uuid,
     Kind.JSON: lambda _: read_json,
     Kind.ARRAY: lambda target: lambda text: read_array(text, target, reader),
-    Kind.TEXT: lambda target: _text_caster(TEXT, target, False),
+    Kind.TEXT: lambda target: caster(TEXT, target) if target.composite else _text_caster(TEXT, target, False),
 }
 
 
@@ -234,6 +238,39 @@ def to_text(value: Any, type_: Type) -> str:
 def output_text(value: Any, type_: Type) -> str:
     """The text that clients and concat() get: like to_text(), but a boolean is t or f."""
     return ("t" if value else "f") if type_.kind is Kind.BOOL else to_text(value, type_)
+
+
+# -------------------------------------------------------------------- records
+
+def fields_of(text: str, composite: Composite) -> tuple[Any, ...]:
+    """The values in a value of a composite type. InvalidTextRepresentation, and the errors of the fields' types."""
+    fields = read_record(text) if composite.types else ()
+    if len(fields) != len(composite.types):
+        raise malformed(text)
+    return tuple([cast(field, TEXT, type_) for field, type_ in zip(fields, composite.types, strict=True)])
+
+
+def record_of(values: Sequence[Any], composite: Composite) -> str:
+    """The inverse of fields_of()."""
+    return write_record([None if value is None else output_text(value, type_)
+                         for value, type_ in zip(values, composite.types, strict=True)])
+
+
+def _record_caster(source: Type, target: Composite, is_explicit: bool) -> Caster:
+    own = source.composite
+    if own is None:
+        return lambda text: record_of(fields_of(text, target), target)
+    # a view keeps the rows of a table as they were before columns were added
+    places = [own.names.index(name) if name in own.names else None for name in target.names] \
+        if own.id == target.id > 0 else list(range(len(target.types)))
+    casters = [_same if place is None else caster(own.types[place], type_, is_explicit)
+               for place, type_ in zip(places, target.types, strict=True)]
+
+    def convert(text: str) -> str:
+        values = fields_of(text, own)
+        return record_of([None if place is None else fit(values[place])
+                          for place, fit in zip(places, casters, strict=True)], target)
+    return convert
 
 
 # -------------------------------------------------------------------- between kinds

@@ -13,7 +13,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from enum import IntEnum
 
-from phantomdb.core.values import DOUBLE, MAX_DECIMAL_PRECISION, NULL, NUMERIC, REAL, TEXT, Kind, Type, array, decimal
+from phantomdb.core.values import (
+    DOUBLE, MAX_DECIMAL_PRECISION, NULL, NUMERIC, REAL, TEXT, Kind, Type, array, decimal, record,
+)
 
 __all__ = ["NUMERIC", "TEXT", "Context", "can_cast", "category", "common_type", "compared_type", "distance",
            "exact_decimal", "is_preferred", "product_of_digits", "same_shape", "sum_of_digits", "union_of_digits",
@@ -55,7 +57,8 @@ _FORMS: dict[tuple[Kind | str, Kind | str], Context] = {
     ("bit", "varbit"): I, ("varbit", "bit"): I, (Kind.INT, "bit"): E, ("bit", Kind.INT): E,
     (Kind.TIME, "timetz"): I, (Kind.TIMESTAMPTZ, "timetz"): A, ("timetz", Kind.TIME): A,
     ("cidr", "inet"): I, ("inet", "cidr"): A}
-_FORM_CATEGORIES = {"timetz": "moment", "inet": "network", "cidr": "network", "macaddr": "macaddr"}
+_FORM_CATEGORIES = {"timetz": "moment", "inet": "network", "cidr": "network", "macaddr": "macaddr",
+                    "record": "record"}
 
 
 def category(type_: Type) -> str:
@@ -83,6 +86,10 @@ def _least_context(source: Type, target: Type) -> Context | None:
         return None if target.kind is Kind.NULL else A
     if source == _EMPTY and target.kind is Kind.JSON:
         return I
+    if source.composite is not None and target.composite is not None:
+        one, other = source.composite, target.composite
+        fits = one.id == other.id > 0 or (0 in (one.id, other.id) and len(one.types) == len(other.types))
+        return I if fits else None
     if source.form != target.form and Kind.ARRAY not in (source.kind, target.kind):
         if target.kind is Kind.TEXT and not target.form:
             return A
@@ -110,7 +117,7 @@ def _least_context(source: Type, target: Type) -> Context | None:
 def same_shape(a: Type, b: Type) -> bool:
     """Whether the types differ at most in declared precision or length, so that values need no conversion."""
     if a.kind is not b.kind or a.bits != b.bits or a.is_padded != b.is_padded or (
-            a.enumeration != b.enumeration or a.form != b.form):
+            a.enumeration != b.enumeration or a.form != b.form or a.composite != b.composite):
         return False
     if a.kind is Kind.ARRAY:
         assert a.element is not None and b.element is not None
@@ -195,6 +202,11 @@ def _meet(a: Type, b: Type) -> Type | None:
         return None if element is None else array(element)
     if category(a) != category(b):
         return None
+    if a.composite is not None and b.composite is not None and not a.composite.id:
+        if b.composite.id or len(a.composite.types) != len(b.composite.types):
+            return b if can_cast(a, b, I) else TEXT
+        return record(a.composite.names, [common_type(pair) or TEXT
+                                          for pair in zip(a.composite.types, b.composite.types, strict=True)])
     if a.kind is b.kind is Kind.TEXT and not a.form:
         return TEXT                      # one is padded, the other is not
     if can_cast(b, a, I):

@@ -1,0 +1,101 @@
+"""What depends on functions and composite types, and how these are dropped."""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import partial
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog import alteration, constraints, domains
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.columns import drop_column
+from phantomdb.core.catalog.dependencies import describe, drop_relations, parts, require_cascade
+from phantomdb.core.catalog.objects import Domain, Function, Table, View
+from phantomdb.core.catalog.triggers import drop_trigger
+from phantomdb.core.catalog.work import Change, RowWork
+from phantomdb.core.query import plan
+from phantomdb.core.values import Composite
+
+_Uses = Callable[[object], bool]
+_Dependent = tuple[str, Callable[[Catalog], Change]]         # its description, and how it is dropped
+
+
+def calls(value: object, function: int) -> bool:
+    """Whether something in an object of the catalog calls the function."""
+    return any(plan.called_routine(part) == function for part in parts(value))
+
+
+def drop_function(catalog: Catalog, function: int, cascade: bool) -> Change:
+    """CASCADE drops the triggers, views, defaults, checks and indexes that call it, too. DependentObjects."""
+    named = catalog.get(function)
+    if not isinstance(named, Function):                      # named twice, or dropped with another one
+        return Change(catalog)
+    return _drop(catalog, function, f"function {named.signature}", partial(calls, function=function), cascade)
+
+
+def drop_composite(catalog: Catalog, composite: Composite, cascade: bool) -> Change:
+    """CASCADE drops the functions, views and types that use it, too. DependentObjects."""
+    def uses(value: object) -> bool:
+        return any(isinstance(part, Composite) and part.id == composite.id for part in parts(value))
+
+    return _drop(catalog, composite.id, f"type {composite.name}", uses, cascade)
+
+
+def _drop(catalog: Catalog, number: int, what: str, uses: _Uses, cascade: bool) -> Change:
+    catalog = catalog.without(number)
+    require_cascade(cascade, what, [name for name, _ in _dependents(catalog, number, uses)])
+    work: list[RowWork] = []
+    while (dependent := next(_dependents(catalog, number, uses), None)) is not None:     # one may take others along
+        change = dependent[1](catalog)
+        catalog = change.catalog
+        work += change.work
+    return Change(catalog, tuple(work))
+
+
+def _dependents(catalog: Catalog, number: int, uses: _Uses) -> Iterator[_Dependent]:
+    for item in catalog.objects.values():
+        if isinstance(item, View) or (isinstance(item, Table) and item.materialized is not None):
+            if uses(item if isinstance(item, View) else item.materialized):
+                yield describe(item), partial(drop_relations, ids=[item.id], cascade=True)
+        elif isinstance(item, Function) and uses(item):
+            yield f"function {item.signature}", partial(drop_function, function=item.id, cascade=True)
+        elif isinstance(item, Composite) and uses(item):
+            yield f"type {item.name}", partial(drop_composite, composite=item, cascade=True)
+        elif isinstance(item, Domain):
+            yield from _of_domain(item, uses)
+        if isinstance(item, Table):
+            yield from _of_table(item, number, uses)
+
+
+def _of_domain(domain: Domain, uses: _Uses) -> Iterator[_Dependent]:
+    if uses(domain.default):
+        yield f"default value for domain {domain.name}", lambda catalog: Change(
+            catalog.with_object(replace(domain, default=None)))
+    for check in domain.checks:
+        if uses(check):
+            yield f"constraint {check.name} on domain {domain.name}", partial(
+                domains.drop_check, domain=domain, name=check.name)
+
+
+def _of_table(table: Table, number: int, uses: _Uses) -> Iterator[_Dependent]:
+    for trigger in table.triggers:
+        if trigger.function == number or uses(trigger.condition):
+            yield f"trigger {trigger.name} on table {table.name}", partial(drop_trigger, table=table.id,
+                                                                           name=trigger.name)
+    for column in table.columns:
+        if uses(column.generated):
+            yield f"column {column.name} of table {table.name}", partial(drop_column, table=table.id, name=column.name,
+                                                                         cascade=True)
+        elif uses(column.default):
+            yield f"default value for column {column.name} of table {table.name}", partial(
+                _drop_default, table=table.id, name=column.name)
+    for check in table.own_checks:
+        if uses(check):
+            yield f"constraint {check.name} on table {table.name}", partial(constraints.drop_constraint, table=table.id,
+                                                                            name=check.name)
+    for index in table.indexes:
+        if uses(index):
+            yield f"index {index.name}", partial(constraints.drop_index, table=table.id, name=index.name, cascade=True)
+
+
+def _drop_default(catalog: Catalog, table: int, name: str) -> Change:
+    return Change(alteration.set_default(catalog, table, name, None))

@@ -1,0 +1,77 @@
+"""Binds the calls of users' functions. A plan names the function by its id, so a view or a default that stores the plan
+always runs the function's newest body (core/query/functions/routines.py)."""
+from __future__ import annotations
+
+from phantomdb.core.catalog.objects import Function
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import FeatureNotSupported, UndefinedFunction, WrongObjectType
+from phantomdb.core.values import BIGINT, BOOL, Type, row
+from phantomdb.frontends.sql import clauses as c
+from phantomdb.frontends.sql.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.parse import Node, names_of
+from phantomdb.frontends.sql.routines.overloads import Invocation, invocation_of
+from phantomdb.frontends.sql.scope import NamedColumns
+from phantomdb.frontends.sql.set_returning import joined_call
+
+_OF_AGGREGATES = ("agg_star", "agg_distinct", "agg_order", "agg_filter", "agg_within_group", "over")
+
+
+def bind_function(binder: BaseExpressionBinder, call: Node) -> plan.Expression | None:
+    """A FuncCall in an expression; None: it means no function of a user."""
+    invocation = _function(binder, call)
+    if invocation is None:
+        return None
+    function, signature, arguments, _ = invocation
+    if not function.is_set:
+        return plan.Call(signature.result, "call routine", (*leading(function, signature.result), *arguments))
+    columns = joined_call(binder, _rows(binder, invocation, function.name), call.get("location")).columns
+    return columns[0] if signature.result.composite is None else binder.builder.row(signature.result, columns)
+
+
+def bind_rows(binder: BaseExpressionBinder, call: Node, alias: str) -> tuple[plan.TableFunction, NamedColumns] | None:
+    """A FuncCall in FROM, and its columns; None as above."""
+    invocation = _function(binder, call)
+    if invocation is None:
+        return None
+    rows = _rows(binder, invocation, alias)
+    return rows, [(column.name, column) for column in rows.columns]
+
+
+def bind_procedure(binder: BaseExpressionBinder, call: Node) -> tuple[Invocation, plan.Query]:
+    """The procedure of CALL, and the query for its arguments. UndefinedFunction, WrongObjectType."""
+    invocation, position = invocation_of(binder.within(c.CALL), call), call.get("location")
+    if invocation is None:
+        raise UndefinedFunction(f"procedure {'.'.join(names_of(call['funcname']))} does not exist", position=position)
+    if not invocation.function.is_procedure:
+        raise WrongObjectType(f"{invocation.function.name} is not a procedure; call it by SELECT", position=position)
+    items = tuple([plan.Item(binder.builder.column(value.type), value)
+                   for value in invocation.arguments or [plan.TRUE]])
+    return invocation, plan.Query(plan.Project(plan.Values((), ((),)), items), ("",) * len(items),
+                                  tuple([item.column for item in items]))
+
+
+def leading(function: Function, result: Type) -> tuple[plan.Expression, ...]:
+    """The arguments of a call that come before the function's own."""
+    return (plan.Literal(BIGINT, function.id), plan.Literal(BOOL, function.volatility == "volatile"),
+            plan.Literal(result, None))
+
+
+def _function(binder: BaseExpressionBinder, call: Node) -> Invocation | None:
+    invocation, position = invocation_of(binder, call), call.get("location")
+    if invocation is None:
+        return None
+    name = invocation.function.name
+    if invocation.function.is_procedure:
+        raise WrongObjectType(f"{name} is a procedure; to call a procedure, use CALL", position=position)
+    if invocation.function.is_trigger:
+        raise FeatureNotSupported("trigger functions can only be called as triggers", position=position)
+    if any(option in call for option in _OF_AGGREGATES):
+        raise WrongObjectType(f"{name} is not an aggregate function", position=position)
+    binder.queries.calls_routines = True
+    return invocation
+
+
+def _rows(binder: BaseExpressionBinder, invocation: Invocation, name: str) -> plan.TableFunction:
+    columns = tuple([binder.builder.column(type_, column) for column, type_ in invocation.signature.columns(name)])
+    whole = row(tuple([column.type for column in columns]))
+    return plan.TableFunction("routine rows", (*leading(invocation.function, whole), *invocation.arguments), columns)

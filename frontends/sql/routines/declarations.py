@@ -1,0 +1,113 @@
+"""DECLARE: the types that variables are declared with, and their first values."""
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from phantomdb.core.query.errors import (
+    FeatureNotSupported, NullValueNotAllowed, SyntaxFailure, UndefinedColumn, UndefinedTable,
+)
+from phantomdb.core.values import TEXT, Type, array, composed
+from phantomdb.frontends.sql.datatypes import column_type, domain_of, name_of_type, type_of
+from phantomdb.frontends.sql.names import Names
+from phantomdb.frontends.sql.parse import Node, Statement, names_of
+from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression
+from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, Variable
+from phantomdb.frontends.sql.routines.parse import Declaration
+
+Declared = tuple[Type | None, int | None]                    # a type, and its domain; None: a record
+_Resolve = Callable[[Names], Declared]
+
+
+def is_record(declaration: Declaration) -> bool:
+    return declaration.type.lower() == "record"
+
+
+def declaring(declaration: Declaration, variable: Variable, namespace: Namespace, checked: list[_Resolve]
+              ) -> Callable[[Frame], None]:
+    """What entering its block does for a variable. Adds the look-up of its type to `checked`. SyntaxFailure,
+    NullValueNotAllowed."""
+    if declaration.is_required and not declaration.default:
+        raise NullValueNotAllowed(f'variable "{variable.name}" is declared NOT NULL, so it needs a default value')
+    default = EmbeddedExpression(declaration.default, namespace) if declaration.default else None
+    find_type, slot, target = _type(declaration, namespace, checked), variable.slot, Target(variable)
+
+    def declare(frame: Frame) -> None:
+        frame.values[slot], (frame.types[slot], domain) = None, find_type(frame)
+        if domain is not None:
+            frame.domains[slot] = domain
+        if default is not None:
+            frame.assign(target, *default.value(frame))
+        elif domain is not None:
+            frame.assign(target, None, TEXT)
+    return declare
+
+
+def _type(declaration: Declaration, namespace: Namespace, checked: list[_Resolve]) -> Callable[[Frame], Declared]:
+    if is_record(declaration):
+        return lambda _frame: (None, None)
+    written, _, mark = declaration.type.partition("%")
+    is_array, mark = mark.endswith("]"), mark.partition("[")[0].strip().lower()
+    if not mark:
+        type_name = _value(f"CAST(NULL AS {written})", "TypeCast")["typeName"]
+        if name_of_type(type_name) == "record":
+            raise FeatureNotSupported(f'variable "{declaration.name}" has pseudo-type record[]')
+        return _cached(lambda names: _named(names, type_name), checked)
+    path = names_of(_value(written, "ColumnRef")["fields"]) if written.strip()[:1] != "$" else [written.strip()]
+    if mark not in ("type", "rowtype"):
+        raise SyntaxFailure(f'invalid type name "{declaration.type}"')
+    other = namespace.find(path) if mark == "type" else None
+    if other is not None and (len(path) == 1 or other.field is None):
+        slot = other.variable.slot
+        return lambda frame: _listed((frame.types[slot], frame.domains.get(slot)), is_array)
+    if other is not None:
+        variable, field = other.variable, path[-1]
+        of_table = _cached(lambda names: _listed(column_type(names, path), is_array), [])
+
+        def of_field(frame: Frame) -> Declared:
+            if frame.types[variable.slot] is None or not frame.is_row(variable):
+                return of_table(frame)
+            row, position = frame.field(variable, field)
+            return _listed((row.types[position], None), is_array)
+        return of_field
+    if mark == "type" and len(path) == 1:
+        raise UndefinedColumn(f'variable "{path[0]}" does not exist')
+    return _cached(lambda names: _listed(column_type(names, path) if mark == "type" else _row(names, path), is_array),
+                   checked)
+
+
+def _value(text: str, kind: str) -> Node:
+    node: Node = Statement(f"SELECT {text}").node["SelectStmt"].get("targetList", [{}])[0].get("ResTarget", {})
+    if kind not in node.get("val", ()):
+        raise SyntaxFailure(f'invalid type name "{text}"')
+    body: Node = node["val"][kind]
+    return body
+
+
+def _named(names: Names, type_name: Node) -> Declared:
+    domain = domain_of(type_name, names)
+    return type_of(type_name, names), None if domain is None else domain.id
+
+
+def _row(names: Names, path: list[str]) -> Declared:
+    composite = names.composite(path)
+    if composite is None:
+        raise UndefinedTable(f'relation "{".".join(path)}" does not exist', table=path[-1])
+    return composed(composite), None
+
+
+def _listed(declared: Declared, is_array: bool) -> Declared:
+    return (array(declared[0]), None) if is_array and declared[0] is not None else declared
+
+
+def _cached(resolve: _Resolve, checked: list[_Resolve]) -> Callable[[Frame], Declared]:
+    """Looks the type up once for a catalog and a search path."""
+    checked.append(resolve)
+    known: tuple[object, Declared] = None, (None, None)
+
+    def find(frame: Frame) -> Declared:
+        nonlocal known
+        key, last = (frame.rows.catalog.version, frame.session.scope), known
+        if last[0] != key:
+            last = known = key, resolve(frame.sql.names())
+        return last[1]
+    return find

@@ -1,0 +1,287 @@
+"""CREATE, ALTER and DROP of functions and procedures."""
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog import names as catalog_names
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.functions import drop_function
+from phantomdb.core.catalog.objects import Function, FunctionParameter
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.query import plan
+from phantomdb.core.query.builder import Builder
+from phantomdb.core.query.errors import (
+    AmbiguousFunction, DuplicateFunction, FeatureNotSupported, InvalidFunctionDefinition, QueryError, SyntaxFailure,
+    UndefinedFunction, UndefinedObject, UndefinedTable, WrongObjectType,
+)
+from phantomdb.core.values import TEXT, VOID, Type
+from phantomdb.frontends.sql import definitions_expressions as x
+from phantomdb.frontends.sql.datatypes import column_type, domain_of, name_of_type, type_of
+from phantomdb.frontends.sql.definitions_nodes import QualifiedName, Written, only, option_text
+from phantomdb.frontends.sql.definitions_steps import Work
+from phantomdb.frontends.sql.names import Names
+from phantomdb.frontends.sql.parse import CHANGES, Node, names_of, split
+from phantomdb.frontends.sql.queries import QueryBinder
+from phantomdb.frontends.sql.routines.embedded import unplaced
+from phantomdb.frontends.sql.routines.inlining import inside, result_types
+from phantomdb.frontends.sql.routines.overloads import functions_named
+from phantomdb.frontends.sql.routines.replacing import with_replaced
+from phantomdb.frontends.sql.routines.run import compiled
+from phantomdb.frontends.sql.routines.signature import Signature, current_type, signature_of
+from phantomdb.frontends.sql.settings import stored_setting
+
+KINDS = {"OBJECT_FUNCTION": "function", "OBJECT_PROCEDURE": "procedure", "OBJECT_ROUTINE": ""}
+_NO_EFFECT = {"parallel", "cost", "rows", "leakproof", "security", "support", "window"}
+_MODES = {"DEFAULT": "i", "IN": "i", "OUT": "o", "TABLE": "o", "INOUT": "b", "VARIADIC": "v"}
+_PSEUDO_TYPES = {"any", "anyelement", "anyarray", "anynonarray", "anyenum", "anyrange", "anycompatible",
+                 "anycompatiblearray", "anycompatiblenonarray", "record", "refcursor", "event_trigger", "internal"}
+
+
+def bind_create_function(work: Work, node: Node) -> None:
+    """CreateFunctionStmt."""
+    only(work, node, "is_procedure", "replace", "funcname", "parameters", "returnType", "options", "sql_body")
+    name, options = QualifiedName.joined(names_of(node["funcname"])), [item["DefElem"]
+                                                                       for item in node.get("options", ())]
+    named = {option["defname"]: option for option in options}
+    if len(named) - ("set" in named) != sum(option["defname"] != "set" for option in options):
+        raise SyntaxFailure("conflicting or redundant options")
+    if "language" not in named and "sql_body" not in node:
+        raise InvalidFunctionDefinition("no language specified")
+    language = option_text(named["language"]).lower() if "language" in named else "sql"
+    if language not in ("sql", "plpgsql"):
+        raise FeatureNotSupported(f"functions in LANGUAGE {language} are not supported; use sql or plpgsql")
+    function = Function(0, work.names.creation_schema(name.schema).id, catalog_names.checked(name.name), (), VOID,
+                        _body(work, node, named), is_procedure="is_procedure" in node, language=language)
+    function = _with_result(work.names, _with_parameters(work, function, node), node.get("returnType"))
+    function = _with_options(work, function, [item for item in options if item["defname"] not in ("as", "language")])
+    work.add(partial(_create, work=work, function=function, may_replace="replace" in node))
+
+
+def _body(work: Work, node: Node, options: dict[str, Node]) -> str:
+    """The text of AS, or the expression of RETURN as a query."""
+    if "as" in options:
+        if "sql_body" in node:
+            raise SyntaxFailure("conflicting or redundant options")
+        return "".join(names_of(options["as"]["arg"]["List"]["items"]))
+    if "sql_body" not in node:
+        raise InvalidFunctionDefinition("no function body specified")
+    if "ReturnStmt" not in node["sql_body"]:
+        raise FeatureNotSupported("BEGIN ATOMIC is not supported; write the body as a text behind AS")
+    start = next(stop for text, _, stop in work.statement.tokens if text.upper() == "RETURN")
+    return f"SELECT {work.statement.between(start)}"
+
+
+def _type(names: Names, type_name: Node) -> tuple[Type, int | None]:
+    """The type of a parameter or result, and its domain."""
+    if type_name.get("pct_type"):
+        return column_type(names, names_of(type_name["names"]))
+    if name_of_type(type_name) in _PSEUDO_TYPES:
+        raise FeatureNotSupported(f"functions that take or return {name_of_type(type_name)} are not supported",
+                                  position=type_name.get("location"))
+    domain = domain_of(type_name, names)
+    return type_of({name: value for name, value in type_name.items() if name != "setof"}, names), domain and domain.id
+
+
+def _with_parameters(work: Work, function: Function, node: Node) -> Function:
+    passed: list[FunctionParameter] = []
+    outputs: list[tuple[str, Type, int | None]] = []
+    modes = ""
+    for item in node.get("parameters", ()):
+        body = item["FunctionParameter"]
+        mode, name = _MODES[body["mode"].removeprefix("FUNC_PARAM_")], body.get("name", "")
+        mode = "b" if mode == "o" and function.is_procedure else mode                    # CALL passes these, too
+        type_, domain = _type(work.names, body["argType"])
+        if name and ((mode != "o" and any(other.name == name for other in passed)) or (
+                mode in "ob" and any(other[0] == name for other in outputs))):
+            raise InvalidFunctionDefinition(f'parameter name "{name}" used more than once')
+        if mode in "ob":
+            outputs.append((name or f"column{len(outputs) + 1}", type_, domain))
+        if mode != "o":
+            if "v" in modes or (mode == "v" and type_.element is None):
+                raise InvalidFunctionDefinition("VARIADIC parameter must be an array, and the last input parameter")
+            default = None
+            if "defexpr" in body:
+                default = x.default(work.queries, Written(body["defexpr"], ""), type_, name, x.Columns("", ()))
+            elif passed and passed[-1].default is not None:
+                raise InvalidFunctionDefinition("input parameters after one with a default value must also have "
+                                                "defaults")
+            passed.append(FunctionParameter(name, type_, default, domain))
+        modes += mode
+    return replace(function, parameters=tuple(passed), modes=modes, has_outputs=bool(outputs),
+                   columns=tuple([(name, type_) for name, type_, _ in outputs]),
+                   domains=tuple([domain for _, _, domain in outputs]))
+
+
+def _with_result(names: Names, function: Function, returned: Node | None) -> Function:
+    if function.is_procedure:
+        return function
+    is_set, name = bool(returned and returned.get("setof")), "" if returned is None else name_of_type(returned)
+    if function.columns:
+        if returned is not None and (name != "record" if len(function.columns) > 1 else name == "void" or current_type(
+                _type(names, returned)[0], names.catalog) != current_type(function.columns[0][1], names.catalog)):
+            wanted = "record" if len(function.columns) > 1 else function.columns[0][1]
+            raise InvalidFunctionDefinition(f"function result type must be {wanted} because of OUT parameters")
+        return replace(function, result=function.columns[0][1], is_set=is_set)
+    if returned is None:
+        raise InvalidFunctionDefinition("function result type must be specified")
+    if name == "trigger":
+        if function.language == "sql" or function.parameters:
+            raise InvalidFunctionDefinition("a trigger function is in LANGUAGE plpgsql, and declares no arguments")
+        return replace(function, result=TEXT, is_trigger=True)
+    result, domain = (VOID, None) if name == "void" else _type(names, returned)
+    return replace(function, result=result, is_set=is_set, domains=() if domain is None else (domain,))
+
+
+def _with_options(work: Work, function: Function, options: Sequence[Node]) -> Function:
+    """IMMUTABLE, STRICT, SET and so on."""
+    for option in options:
+        name = option["defname"]
+        if name == "volatility":
+            function = replace(function, volatility=option_text(option))
+        elif name == "strict":
+            function = replace(function, is_strict=option_text(option).lower() in ("true", "t", "1"))
+        elif name == "set":
+            body = option["arg"]["VariableSetStmt"]
+            setting, value = stored_setting(body, work.queries.configuration)
+            others = [] if body["kind"] == "VAR_RESET_ALL" else [item for item in function.settings
+                                                                 if item[0] != setting]
+            function = replace(function, settings=tuple(others if value is None else [*others, (setting, value)]))
+        elif name not in _NO_EFFECT:
+            raise FeatureNotSupported(f"{name.upper()} of a function is not supported")
+    return function
+
+
+def _create(catalog: Catalog, work: Work, function: Function, may_replace: bool) -> Change:
+    signature = signature_of(function, catalog)
+    old = _with_types(catalog, catalog.functions(function.schema, function.name), signature.arguments)
+    if old is None:
+        function = replace(function, id=catalog.new_id())
+        change = Change(catalog.with_object(function), created=function.id)
+    elif may_replace:
+        _require_same_use(old, function, catalog)
+        function = replace(function, id=old.id)
+        change = with_replaced(work, catalog, function)
+    else:
+        raise DuplicateFunction(f'function "{function.name}" already exists with same argument types')
+    try:
+        _check_body(work, change.catalog, function, signature)
+    except QueryError as error:
+        unplaced(error)
+        raise
+    return change
+
+
+def _with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence[Type]) -> Function | None:
+    for function in functions:
+        with suppress(UndefinedObject):                      # it takes the rows of a table that is gone
+            if [current_type(parameter.type, catalog) for parameter in function.parameters] == list(types):
+                return function
+    return None
+
+
+def _require_same_use(old: Function, new: Function, catalog: Catalog) -> None:
+    """Calls that are stored must still fit. WrongObjectType, InvalidFunctionDefinition."""
+    if old.is_procedure is not new.is_procedure:
+        raise WrongObjectType(f'cannot change routine kind: "{new.name}" is a '
+                              f"{'procedure' if old.is_procedure else 'function'}")
+
+    def returned(function: Function) -> object:
+        signature = signature_of(function, catalog)
+        columns = signature.columns("") if signature.result.composite else [("", signature.result)]
+        return [(name, current_type(type_, catalog)) for name, type_ in columns], function.is_set, function.is_trigger
+
+    with suppress(UndefinedObject):
+        if returned(old) != returned(new):
+            raise InvalidFunctionDefinition("cannot change return type of existing function; drop it first")
+
+
+def _check_body(work: Work, catalog: Catalog, function: Function, signature: Signature) -> None:
+    """Raises what can be known without running it. The names in PL/pgSQL are looked up when they are reached."""
+    program = compiled(function, signature)
+    if work.queries.configuration is not None and work.queries.configuration.show("check_function_bodies") == "off":
+        return
+    path = dict(function.settings).get("search_path")
+    if path is not None:                                     # names are those of the call
+        return
+    names = work.names_in(catalog)
+    for find_type in program.types:
+        with suppress(UndefinedObject, UndefinedTable):      # a later statement of the migration may create it
+            find_type(names)
+    statements = split(function.text) if function.language == "sql" else []
+    is_query = len(statements) == 1 and statements[0].kind == "SelectStmt"
+    types: list[Type | None] = []
+    for statement in statements:
+        if statement.is_select_into or not (statement.kind == "SelectStmt" or statement.kind in CHANGES):
+            return                                           # it may define what the next one names
+        queries = QueryBinder(Builder(), names, may_have_steps=True)
+        try:
+            with inside(queries, function, list(map(queries.builder.column, signature.arguments)), statement):
+                types = _types_of(queries, statement.node)
+        except (UndefinedTable, UndefinedFunction):
+            if is_query and signature.result != VOID:
+                raise
+            return
+    if function.language == "sql" and signature.result != VOID:
+        result_types(function, signature, types)
+
+
+def _types_of(queries: QueryBinder, node: Node) -> list[Type | None]:
+    """The types of a statement's columns; None for a constant without one."""
+    tree = queries.bind(node, may_lock=True) if "SelectStmt" in node else queries.change(node)
+    if isinstance(tree, plan.Query):
+        return [None if column.id in queries.untyped else column.type for column in tree.columns]
+    returning = None if isinstance(tree, plan.Merge) else tree.returning
+    return [None if isinstance(item.expression, plan.Literal) else item.column.type
+            for item in (returning.items if returning else ())]
+
+
+# -------------------------------------------------------------------- ALTER and DROP
+
+def bind_alter_function(work: Work, node: Node) -> None:
+    """AlterFunctionStmt."""
+    function = _with_options(work, existing_function(work, node["func"], node["objtype"]),
+                             [item["DefElem"] for item in node["actions"]])
+    work.add(lambda catalog: with_replaced(work, catalog, function))
+
+
+def move_function(work: Work, body: Node, kind: str, *, name: str | None = None, schema: int | None = None) -> None:
+    """RENAME TO and SET SCHEMA. Triggers, views and expressions go on calling it."""
+    function = existing_function(work, body["ObjectWithArgs"], kind)
+    moved = replace(function, name=catalog_names.checked(name or function.name), schema=schema or function.schema)
+    work.add(lambda catalog: Change(catalog.with_object(moved)))
+
+
+def drop_functions(work: Work, nodes: list[Node], kind: str, if_exists: bool, cascade: bool) -> None:
+    for node in nodes:
+        body = node["ObjectWithArgs"]
+        try:
+            if if_exists and not work.names.has_schema(names_of(body["objname"])):
+                raise UndefinedFunction(f"function {'.'.join(names_of(body['objname']))} does not exist")
+            work.add(partial(drop_function, function=existing_function(work, body, kind).id, cascade=cascade))
+        except (UndefinedFunction, UndefinedObject) as error:
+            if not if_exists:
+                raise
+            work.notice(f"{error}, skipping")
+
+
+def existing_function(work: Work, body: Node, kind: str) -> Function:
+    """The routine that an ObjectWithArgs names; `kind`: one of KINDS. UndefinedFunction, WrongObjectType;
+    AmbiguousFunction: several have the name."""
+    path, catalog, word = names_of(body["objname"]), work.names.catalog, KINDS[kind]
+    functions, shown = functions_named(work.names, path), ".".join(path)
+    if body.get("args_unspecified"):
+        functions = [item for item in functions if item.is_procedure is (word == "procedure") or not word]
+        if len({item.signature for item in functions}) > 1:
+            raise AmbiguousFunction(f'function name "{shown}" is not unique; add the types of its arguments')
+        function = next(iter(functions), None)
+    else:
+        types = [current_type(_type(work.names, item["TypeName"])[0], catalog) for item in body.get("objargs", ())]
+        function, shown = _with_types(catalog, functions, types), f"{shown}({', '.join(map(str, types))})"
+    if function is None:
+        raise UndefinedFunction(f"{word or 'function'} {shown} does not exist")
+    if word and function.is_procedure is not (word == "procedure"):
+        raise WrongObjectType(f"{shown} is not a {word}")
+    return function

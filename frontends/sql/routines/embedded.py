@@ -1,0 +1,353 @@
+"""The SQL in the body of a routine: statements and expressions that may name its variables.
+
+    INSERT INTO log (id, note) VALUES (NEW.id, note)
+
+Each is bound when it first runs, with its variables as typed parameters, and again only after the catalog, the search
+path or the type of a record has changed. An expression that reads no table is evaluated without an executor.
+"""
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from functools import partial
+from operator import itemgetter
+from typing import Any
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.query import context, plan
+from phantomdb.core.query.builder import Builder
+from phantomdb.core.query.errors import (
+    CardinalityViolation, FeatureNotSupported, QueryError, SyntaxFailure, UndefinedParameter,
+)
+from phantomdb.core.query.planning.facts import CONTEXT, SUBQUERY, facts
+from phantomdb.core.query.planning.rewrite import substitute
+from phantomdb.core.query.result import Result
+from phantomdb.core.query.rows.evaluate import compile_expression
+from phantomdb.core.query.session import StalePlan
+from phantomdb.core.values import BIGINT, BOOL, TEXT, Type, record
+from phantomdb.frontends.sql import clauses as c
+from phantomdb.frontends.sql.binders import BaseQueryBinder
+from phantomdb.frontends.sql.expressions import ExpressionBinder
+from phantomdb.frontends.sql.parse import CHANGES, Node, Statement, names_of
+from phantomdb.frontends.sql.plan_cache import BoundStatement
+from phantomdb.frontends.sql.routines.calls import bind_procedure
+from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, converted, held_value
+from phantomdb.frontends.sql.routines.inlining import inlined
+from phantomdb.frontends.sql.routines.overloads import Invocation
+from phantomdb.frontends.sql.scope import Scope, Variables
+from phantomdb.frontends.sql.subscripts import with_subscripts
+
+KEPT_PLANS = 4                           # of one statement: for other search paths, or records of other types
+_WHOLE, _IS_NULL = -1, -2                # instead of the position of a field
+_NO_TABLE = plan.Values((), ((),))
+_Input = tuple[int, int]                 # (slot, field)
+
+
+class FrameVariables(Variables):
+    """The variables as parameters of one plan. `inputs`: what each parameter is; `types`: of the variables that were
+    looked at, by slot."""
+
+    def __init__(self, builder: Builder, frame: Frame, namespace: Namespace, statement: Statement) -> None:
+        self._builder, self._frame, self._namespace, self._statement = builder, frame, namespace, statement
+        self.conflict = namespace.conflict
+        self.inputs: list[_Input | None] = []                # None: the value of a step
+        self.types: dict[int, Type | None] = {}
+
+    def find(self, names: Sequence[str]) -> Callable[[], plan.Expression] | None:
+        target = self._namespace.find(names, self._frame.is_row)
+        return None if target is None else partial(self._value, target)
+
+    def numbered(self, number: int) -> plan.Expression:
+        index = self._statement.parameters[number - 1]
+        name = f"${index + 1}" if isinstance(index, int) else f":{index}"
+        if (target := self._namespace.find([name])) is None:
+            raise UndefinedParameter(f"there is no parameter {name}")
+        return self._value(target)
+
+    def values(self) -> list[Any]:
+        return _arguments(self.inputs, self._frame.values)
+
+    def _value(self, target: Target) -> plan.Expression:
+        slot = target.variable.slot
+        type_ = self.types[slot] = self._frame.types[slot]
+        if target.field is not None:
+            row, position = self._frame.field(target.variable, target.field)
+            return self._parameter((slot, position), row.types[position])
+        if type_ is None:
+            return self._builder.literal(None)
+        if type_.composite is None:
+            return self._parameter((slot, _WHOLE), type_)
+        fields = [self._parameter((slot, position), field) for position, field in enumerate(type_.composite.types)]
+        return self._builder.row(type_, fields, self._parameter((slot, _IS_NULL), BOOL))
+
+    def _parameter(self, source: _Input, type_: Type) -> plan.Parameter:
+        if source not in self.inputs:
+            types = self._builder.parameter_types
+            self.inputs += [*[None] * (len(types) - len(self.inputs)), source]
+            types.append(type_)
+        return plan.Parameter(type_, self.inputs.index(source))
+
+
+def _arguments(inputs: Sequence[_Input | None], values: list[Any]) -> list[Any]:
+    arguments = []
+    for source in inputs:
+        slot, field = source or (0, _WHOLE)
+        value = values[slot]
+        arguments.append(value if field == _WHOLE else value is None if field == _IS_NULL else value and value[field])
+    return arguments
+
+
+class Plan:
+    """One binding of a statement. `row`: the type of its rows. `evaluate`: computes an expression from the values of a
+    frame; None: `bound` has to run."""
+
+    __slots__ = ("bound", "evaluate", "inputs", "invocation", "needs_context", "row", "scope", "type", "types",
+                 "version")
+    bound: BoundStatement
+    invocation: Invocation
+
+    def __init__(self, frame: Frame) -> None:
+        self.version, self.scope = frame.rows.catalog.version, frame.session.scope
+        self.inputs: list[_Input | None] = []
+        self.types: list[tuple[int, Type | None]] = []
+        self.evaluate: Callable[[list[Any]], Any] | None = None
+        self.needs_context = False
+        self.row = self.type = TEXT
+
+    def is_for(self, frame: Frame) -> bool:
+        if self.version != frame.rows.catalog.version or self.scope != frame.session.scope:
+            return False
+        types = frame.types
+        for slot, type_ in self.types:                       # noqa: SIM110  (asked before each run)
+            if types[slot] is not type_ and types[slot] != type_:
+                return False
+        return True
+
+
+class EmbeddedStatement:
+    """A statement of a body. `most_rows`: those of a query that are wanted. SyntaxFailure, FeatureNotSupported."""
+
+    def __init__(self, text: str, namespace: Namespace, most_rows: int | None = None) -> None:
+        self.statement, self.namespace, self._most_rows = Statement(text), namespace, most_rows
+        kind, node = self.statement.kind, self.statement.node
+        if kind == "TransactionStmt":
+            raise FeatureNotSupported(f"{self.statement.word} in a function, procedure or DO block is not supported")
+        if "tg_argv" in text.lower() and namespace.find(["tg_argv"]) is not None:
+            self.statement = self.statement.inner(_counted_from_zero(node))
+        self._is_planned = (kind == "SelectStmt" and not self.statement.is_select_into) or (
+            kind in CHANGES and "CurrentOfExpr" not in node[kind].get("whereClause", ()))
+        self._plans: list[Plan] = []
+
+    def run(self, frame: Frame) -> tuple[Result, Type]:
+        """(its result, the type of its rows)"""
+        if self._is_planned:
+            result, planned = self._run(frame, self._plan(frame))
+            return result, planned.row
+        if self.statement.kind in ("CreateTableAsStmt", "SelectStmt"):
+            result = frame.sql.define(self.statement, partial(FrameVariables, frame=frame, namespace=self.namespace,
+                                                              statement=self.statement))
+        else:
+            result = frame.sql.run(self.statement)
+        return result, record(result.names, result.types)
+
+    def _run(self, frame: Frame, planned: Plan) -> tuple[Result, Plan]:
+        session, mismatches = frame.session, None
+        while True:
+            bound, arguments = planned.bound, _arguments(planned.inputs, frame.values)
+            if session.read_inside is not None:
+                session.read_inside.update(bound.used)
+            try:
+                if bound.fields and not frame.sql.has_known_fields(bound):
+                    raise StalePlan
+                result = None if bound.fast is None or session.only_executor else bound.fast.run(session, arguments)
+                if result is None:
+                    result = session.execute(bound.statement, arguments, bound.tag, bound.used, bound.version)
+                return result, planned
+            except StalePlan:
+                pass
+            except FieldMismatch as error:
+                mismatches = mismatches or Counter[tuple[str, ...]]()
+                mismatches[error.label] += 1
+            planned = self._new_plan(frame, mismatches)
+
+    def _plan(self, frame: Frame) -> Plan:
+        for planned in self._plans:
+            if planned.is_for(frame):
+                return planned
+        return self._new_plan(frame, None)
+
+    def _new_plan(self, frame: Frame, mismatches: Counter[tuple[str, ...]] | None) -> Plan:
+        queries, planned = frame.sql.binder(self.statement, [], mismatches), Plan(frame)
+        variables = queries.variables = FrameVariables(queries.builder, frame, self.namespace, self.statement)
+        with frame.sql.binding():
+            self._bind(frame, queries, planned)
+        planned.inputs = variables.inputs
+        planned.types += variables.types.items()
+        self._plans = [planned, *[other for other in self._plans if not other.is_for(frame)][:KEPT_PLANS - 1]]
+        return planned
+
+    def _bind(self, frame: Frame, queries: BaseQueryBinder, planned: Plan) -> None:
+        tree = queries.statement(self.statement.node)
+        if isinstance(tree, plan.Query) and self._most_rows and tree.locks is None and not _is_short(tree.plan):
+            tree = replace(tree, plan=plan.Limit(tree.plan, plan.Literal(BIGINT, self._most_rows)))
+        self._keep(frame, queries, planned, tree)
+
+    def _keep(self, frame: Frame, queries: BaseQueryBinder, planned: Plan, tree: plan.Query | plan.Change) -> None:
+        planned.bound = frame.sql.planned(queries, tree, CHANGES.get(self.statement.kind, "SELECT"))
+        if isinstance(tree, plan.Query):
+            planned.row = record(tree.names, [column.type for column in tree.columns])
+        elif not isinstance(tree, plan.Merge) and tree.returning is not None:
+            planned.row = record(tree.returning.names, [item.column.type for item in tree.returning.items])
+
+
+def _is_short(node: plan.Node) -> bool:
+    """Whether it has a LIMIT of its own, or one row."""
+    below = node.input if isinstance(node, plan.Project) else node
+    return isinstance(node, plan.Limit) or below == _NO_TABLE or (isinstance(below, plan.Aggregate) and not below.keys)
+
+
+class EmbeddedExpression(EmbeddedStatement):
+    """An expression of a body, which is the rest of a SELECT."""
+
+    def __init__(self, text: str, namespace: Namespace) -> None:
+        super().__init__(f"SELECT {text}", namespace)
+        if not self._is_planned:
+            raise SyntaxFailure('syntax error at or near "INTO"')
+
+    def value(self, frame: Frame) -> tuple[Any, Type]:
+        """(its value as a variable holds it, its type). CardinalityViolation."""
+        planned = self._plan(frame)
+        if planned.evaluate is None:
+            result, planned = self._run(frame, planned)
+            rows = result.fetchall()
+            if len(rows) > 1:
+                raise CardinalityViolation("query returned more than one row")
+            return held_value(rows[0][0] if rows else None, planned.type), planned.type
+        if planned.needs_context and not _is_current(context.current(), frame):
+            with frame.session.context(frame.rows):
+                return planned.evaluate(frame.values), planned.type
+        return planned.evaluate(frame.values), planned.type
+
+    def value_as(self, frame: Frame, type_: Type) -> Any:
+        return converted(*self.value(frame), type_)
+
+    def holds(self, frame: Frame) -> bool:
+        return converted(*self.value(frame), BOOL) is True
+
+    def _bind(self, frame: Frame, queries: BaseQueryBinder, planned: Plan) -> None:
+        select = self.statement.node["SelectStmt"]
+        reference = select["targetList"][0]["ResTarget"]["val"].get("ColumnRef") if len(select) == 3 and len(
+            select.get("targetList", ())) == 1 else None
+        target = reference and self.namespace.find(names_of(reference["fields"]), frame.is_row)
+        if target and target.field is None:                  # RETURN NEW
+            slot = target.variable.slot
+            planned.evaluate, planned.type = itemgetter(slot), frame.types[slot] or TEXT
+            planned.types.append((slot, frame.types[slot]))
+            return
+        query = self._query(queries)
+        if len(query.columns) != 1:
+            raise SyntaxFailure(f"query returned {len(query.columns)} columns")
+        planned.type = query.columns[0].type
+        tree = query.plan
+        if queries.steps or not isinstance(tree, plan.Project) or tree.input != _NO_TABLE or (
+                facts(tree).traits & SUBQUERY):
+            self._keep(frame, queries, planned, query)
+            return
+        value = inlined(queries, tree.items[0].expression) if queries.calls_routines else tree.items[0].expression
+        assert isinstance(queries.variables, FrameVariables)
+        planned.evaluate = _compiled(value, queries.variables.inputs)
+        planned.needs_context = bool(facts(value).traits & CONTEXT)
+
+    def _query(self, queries: BaseQueryBinder) -> plan.Query:
+        return queries.settled(queries.bind(self.statement.node, may_lock=True))
+
+
+def _is_current(running: context.StatementContext, frame: Frame) -> bool:
+    """Whether the context of the statement around the routine has not been outdated by the routine."""
+    return running.catalog is frame.rows.catalog and running.configuration is frame.session.configuration and (
+        (running.search_path, running.timezone) == frame.session.scope)
+
+
+def _compiled(value: plan.Expression, inputs: Sequence[_Input | None]) -> Callable[[list[Any]], Any]:
+    """Parameters become columns, since threads share the compiled expression."""
+    value = substitute(value, lambda part, _: plan.Column(part.type, part.index) if isinstance(part, plan.Parameter)
+                       else None)
+    slots = {index: source[0] for index, source in enumerate(inputs) if source is not None and source[1] == _WHOLE}
+    type_ = value.type
+    if len(slots) == len(inputs) and type_.composite is None:
+        return compile_expression(value, slots, EvaluationContext())
+    evaluate = compile_expression(value, {index: index for index in range(len(inputs))}, EvaluationContext())
+    return lambda values: held_value(evaluate(_arguments(inputs, values)), type_)
+
+
+class ChangedElement(EmbeddedExpression):
+    """The value of an array or of jsonb after a[1] := 2. Its text is `a[1], 2`."""
+
+    def _query(self, queries: BaseQueryBinder) -> plan.Query:
+        binder = ExpressionBinder(queries, Scope(), c.SET)
+        target, *values = [item["ResTarget"]["val"] for item in self.statement.node["SelectStmt"]["targetList"]]
+        if len(values) != 1:
+            raise SyntaxFailure(f"assignment source returned {len(values)} columns")
+        place = target["A_Indirection"]
+        name = ".".join(names_of(place["arg"].get("ColumnRef", {}).get("fields", [])))
+        value = with_subscripts(binder, binder.bind(place["arg"]), place["indirection"], binder.bind(values[0]), name)
+        column = queries.builder.column(value.type)
+        return plan.Query(plan.Project(_NO_TABLE, (plan.Item(column, value),)), ("",), (column,))
+
+
+class EmbeddedCall(EmbeddedStatement):
+    """CALL. Its plan computes the arguments."""
+
+    def call(self, frame: Frame) -> tuple[Invocation, Sequence[Any]]:
+        """Runs the procedure; returns it, and the values of its outputs."""
+        result, planned = self._run(frame, self._plan(frame))
+        return planned.invocation, frame.sql.call_procedure(planned.invocation.function, result.fetchall()[0])
+
+    def run(self, frame: Frame) -> tuple[Result, Type]:
+        invocation, outputs = self.call(frame)
+        row = invocation.signature.result
+        return Result(tag="CALL") if row.composite is None else Result(
+            row.composite.names, row.composite.types, [tuple(outputs)], None, "CALL", 1), row
+
+    def _bind(self, frame: Frame, queries: BaseQueryBinder, planned: Plan) -> None:
+        planned.invocation, query = bind_procedure(ExpressionBinder(queries, Scope(), c.SELECT),
+                                                   self.statement.node["CallStmt"]["funccall"])
+        self._keep(frame, queries, planned, query)
+
+
+def embedded(text: str, namespace: Namespace, most_rows: int | None = None) -> EmbeddedStatement:
+    """A statement of any kind. SyntaxFailure, FeatureNotSupported."""
+    kind = EmbeddedCall if Statement(text).word == "CALL" else EmbeddedStatement
+    return kind(text, namespace, most_rows)
+
+
+def unplaced(error: QueryError) -> None:
+    """Removes the position of an error in a body: it is none in the statement that the user has sent."""
+    error.position, error.is_placed = None, True
+
+
+def _counted_from_zero(node: Any) -> Any:
+    """TG_ARGV is the one array whose subscripts begin at 0."""
+    if isinstance(node, list):
+        return [_counted_from_zero(item) for item in node]
+    if not isinstance(node, dict):
+        return node
+    node = {name: _counted_from_zero(value) for name, value in node.items()}
+    if (body := node.get("A_Indirection")) and _is_argv(body["arg"]) and "A_Indices" in body["indirection"][0]:
+        bounds = body["indirection"][0]["A_Indices"]
+        bounds.update({name: _plus(bounds[name], 1) for name in ("lidx", "uidx") if name in bounds})
+    if (body := node.get("FuncCall")) and names_of(body["funcname"])[-1] in ("array_lower", "array_upper") and (
+            _is_argv(body.get("args", [{}])[0])):
+        return _plus(node, -1)
+    return node
+
+
+def _is_argv(node: Node) -> bool:
+    return names_of(node.get("ColumnRef", {}).get("fields", [])) == ["tg_argv"]
+
+
+def _plus(node: Node, number: int) -> Node:
+    return {"A_Expr": {"kind": "AEXPR_OP", "name": [{"String": {"sval": "+"}}], "lexpr": node,
+                       "rexpr": {"A_Const": {"ival": {"ival": number}}}}}

@@ -1,0 +1,119 @@
+"""RAISE, ASSERT, EXCEPTION and GET DIAGNOSTICS."""
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, TypeVar
+
+from phantomdb.core.query.errors import (
+    AssertFailure, FeatureNotSupported, NoActiveHandler, NullValueNotAllowed, QueryError, RaisedException,
+    SyntaxFailure,
+)
+from phantomdb.core.query.values.casts import output_text
+from phantomdb.core.values import BIGINT, TEXT, Type
+from phantomdb.frontends.sql.routines.conditions import matches, sqlstate_of
+from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression
+from phantomdb.frontends.sql.routines.frame import Frame, sql_value
+
+T = TypeVar("T")
+_INFO, _ERROR = 17, 21                   # levels, as PostgreSQL's elog.h numbers them
+OPTIONS = ("errcode", "message", "detail", "hint", "column", "constraint", "datatype", "table", "schema")
+_STACKED: Mapping[str, Callable[[QueryError], str | None]] = {
+    "MESSAGE_TEXT": str, "RETURNED_SQLSTATE": lambda error: error.sqlstate,
+    "CONSTRAINT_NAME": lambda error: error.constraint, "TABLE_NAME": lambda error: error.table,
+    "COLUMN_NAME": lambda error: error.column, "PG_EXCEPTION_DETAIL": lambda error: error.detail,
+    "PG_EXCEPTION_HINT": lambda error: getattr(error, "hint", None)}
+
+
+def raising(level: int, condition: str | None, message: str | None, values: Sequence[EmbeddedExpression],
+            options: Sequence[tuple[str, EmbeddedExpression]]) -> Callable[[Frame], None]:
+    """RAISE level ['text with %', value, ... | condition] [USING option = value, ...]"""
+    if condition is None and message is None and not options:
+        return _raise_again
+    pieces = re.split("(%%?)", message or "")
+
+    def run(frame: Frame) -> None:
+        shown = iter([_shown(frame, value) for value in values])
+        given: dict[str, str] = {} if condition is None else {"errcode": condition}
+        if message is not None:
+            given["message"] = "".join([next(shown) if piece == "%" else "%" if piece == "%%" else piece
+                                        for piece in pieces])
+        for name, option in options:
+            if name in given:
+                raise SyntaxFailure(f"RAISE option already specified: {name.upper()}")
+            if (text := option.value_as(frame, TEXT)) is None:
+                raise NullValueNotAllowed("RAISE statement option cannot be null")
+            given[name] = text
+        code = given.get("errcode", "P0001")
+        if level < _ERROR:
+            if level >= _INFO:
+                frame.session.notices.append(given.get("message", code))
+            return
+        error = RaisedException(given.get("message", code), detail=given.get("detail"), table=given.get("table"),
+                                constraint=given.get("constraint"), column=given.get("column"))
+        error.sqlstate, error.hint = sqlstate_of(code), given.get("hint")                 # type: ignore[misc]
+        raise error
+    return run
+
+
+def _shown(frame: Frame, expression: EmbeddedExpression) -> str:
+    value, type_ = expression.value(frame)
+    return "<NULL>" if value is None else output_text(sql_value(value, type_), type_)
+
+
+def _raise_again(frame: Frame) -> None:
+    if not frame.errors:
+        raise NoActiveHandler("RAISE without parameters cannot be used outside an exception handler")
+    raise frame.errors[-1]
+
+
+def asserting(condition: EmbeddedExpression, message: EmbeddedExpression | None) -> Callable[[Frame], None]:
+    def run(frame: Frame) -> None:
+        if not condition.holds(frame):
+            raise AssertFailure(message and message.value_as(frame, TEXT))
+    return run
+
+
+def diagnostic(kind: str) -> Callable[[Frame], tuple[Any, Type]]:
+    """An item of GET DIAGNOSTICS. FeatureNotSupported."""
+    if kind == "ROW_COUNT":
+        return lambda frame: (frame.row_count, BIGINT)
+    if kind not in _STACKED:
+        raise FeatureNotSupported(f"{kind} of GET DIAGNOSTICS is not supported")
+
+    def of_error(frame: Frame) -> tuple[Any, Type]:
+        if not frame.errors:
+            raise NoActiveHandler("GET STACKED DIAGNOSTICS cannot be used outside an exception handler")
+        return _STACKED[kind](frame.errors[-1]) or "", TEXT
+    return of_error
+
+
+def guarded(body: Callable[[Frame], T], handlers: Sequence[tuple[Sequence[str], Callable[[Frame], T]]],
+            sqlstate: int, sqlerrm: int) -> Callable[[Frame], T]:
+    """A body with the handlers of EXCEPTION, each for some conditions. An error undoes what the body has done to the
+    database, but not to variables. `sqlstate` and `sqlerrm`: the slots of those variables."""
+    name = f"block {id(body)}"
+
+    def run(frame: Frame) -> T:
+        session = frame.session
+        session.savepoint(name)
+        try:
+            return body(frame)
+        except QueryError as caught:
+            error = caught
+            handler = next((handler for conditions, handler in handlers
+                            if any(matches(condition, error.sqlstate) for condition in conditions)), None)
+            if handler is None:
+                raise
+            session.rollback_to(name)
+        finally:
+            session.release(name)
+        frame.values[sqlstate], frame.values[sqlerrm] = error.sqlstate, str(error)
+        frame.types[sqlstate] = frame.types[sqlerrm] = TEXT
+        frame.errors.append(error)
+        try:
+            return handler(frame)
+        finally:
+            frame.errors.pop()
+            del error                                        # its traceback has this call: no cycle may remain
+    return run

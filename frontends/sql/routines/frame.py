@@ -1,0 +1,200 @@
+"""The variables of a routine: where its names lead, and their values in one call.
+
+A variable of a composite type holds a tuple. SQL has such a value as a text, which the fields of the tuple stay.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.catalog.objects import VALUE_ID, Domain
+from phantomdb.core.query.errors import (
+    CheckViolation, DatatypeMismatch, NotInThatState, NotNullViolation, NullValueNotAllowed, ProgramLimitExceeded,
+    QueryError, UndefinedColumn,
+)
+from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
+from phantomdb.core.query.values.casts import caster, fields_of, output_text, record_of
+from phantomdb.core.query.values.coercion import Context, can_cast
+from phantomdb.core.tables.rows import RowTransaction
+from phantomdb.core.values import BOOL, TEXT, VOID, Composite, Type
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+
+MAX_TURNS = 1_000_000                    # iterations of all loops in a call
+FOUND = 0                                # the slot of that variable
+
+
+class Variable(NamedTuple):
+    """`slot`: its place in a Frame. `is_record`: it takes the type of each row that is assigned to it."""
+
+    name: str
+    slot: int
+    is_record: bool = False
+    is_constant: bool = False
+    is_required: bool = False
+
+
+class Target(NamedTuple):
+    """A variable, or a field of one."""
+
+    variable: Variable
+    field: str | None = None
+
+
+class Namespace(NamedTuple):
+    """The variables that one block declares. `conflict`: as scope.Variables has it."""
+
+    label: str
+    variables: dict[str, Variable]
+    outer: Namespace | None = None
+    conflict: str = "error"
+
+    def inner(self, label: str, *variables: Variable) -> Namespace:
+        return Namespace(label, {variable.name: variable for variable in variables}, self, self.conflict)
+
+    def find(self, names: Sequence[str], is_row: Callable[[Variable], bool] = lambda _: True) -> Target | None:
+        """What name, row.field, label.name or label.row.field means."""
+        namespace: Namespace | None = self
+        while namespace is not None:
+            for name, *fields in (names, names[1:]) if len(names) > 1 and names[0] == namespace.label else (names,):
+                variable = namespace.variables.get(name)
+                if variable is not None and (not fields or (len(fields) == 1 and is_row(variable))):
+                    return Target(variable, *fields)
+            namespace = namespace.outer
+        return None
+
+
+class Frame:
+    """One call. `types`: of the variables; None for a record without a row. `result`: the type to return; `returned`:
+    the values of RETURN and RETURN NEXT."""
+
+    __slots__ = ("_turns", "domains", "errors", "result", "returned", "row_count", "rows", "session", "sql", "types",
+                 "values")
+
+    def __init__(self, sql: BaseSqlSession, values: list[Any], types: list[Type | None], result: Type = VOID) -> None:
+        self.sql, self.session, self.values, self.types, self.result = sql, sql.session, values, types, result
+        assert sql.session.rows is not None
+        self.rows: RowTransaction = sql.session.rows
+        self.domains: dict[int, int | None] = {}             # by slot
+        self.returned: list[Any] = []
+        self.row_count = 0                                   # of the last statement
+        self.errors: list[QueryError] = []                   # those that are being handled
+        self._turns = 0
+
+    @classmethod
+    def of(cls, sql: BaseSqlSession, width: int, values: Sequence[Any], types: Sequence[Type | None],
+           result: Type = VOID) -> Frame:
+        """A frame of `width` slots: FOUND, the given ones, and those to be declared."""
+        rest = [None] * (width - 1 - len(values))
+        return cls(sql, [False, *values, *rest], [BOOL, *types, *rest], result)
+
+    def turn(self, more: int = 0) -> None:
+        """Called before each iteration of a loop; `more` iterations are known to follow. StatementCancelled,
+        StatementTimeout, ProgramLimitExceeded."""
+        self._turns += 1
+        if self._turns + more > MAX_TURNS:
+            raise ProgramLimitExceeded(f"the loops of a block have at most {MAX_TURNS:,} turns")
+        if self.session.cancellation is not None:
+            self.session.cancellation.check()
+
+    def is_row(self, variable: Variable) -> bool:
+        type_ = self.types[variable.slot]
+        return type_ is None or type_.composite is not None
+
+    def field(self, variable: Variable, name: str) -> tuple[Composite, int]:
+        """(the type of a row, the position of a field). NotInThatState, UndefinedColumn."""
+        type_ = self.types[variable.slot]
+        if type_ is None:
+            raise NotInThatState(f'record "{variable.name}" is not assigned yet')
+        if type_.composite is None or name not in type_.composite.names:
+            raise UndefinedColumn(f'record "{variable.name}" has no field "{name}"', column=name)
+        return type_.composite, type_.composite.names.index(name)
+
+    def assign(self, target: Target, value: Any, source: Type) -> None:
+        """Raises the errors of the conversion, and those of the variable's domain."""
+        variable, field = target
+        slot = variable.slot
+        if field is not None:
+            row, position = self.field(variable, field)
+            values = list(self.values[slot] or (None,) * len(row.types))
+            values[position] = sql_value(converted(value, source, row.types[position]), row.types[position])
+            self.values[slot] = tuple(values)
+            return
+        type_ = self.types[slot]
+        if not variable.is_record:
+            assert type_ is not None
+            value = value if source is type_ else converted(value, source, type_)
+        elif source.composite is not None:
+            self.types[slot] = source
+        elif value is not None:
+            raise DatatypeMismatch("cannot assign non-composite value to a record variable")
+        if value is None and variable.is_required:
+            raise NullValueNotAllowed(f'null value cannot be assigned to variable "{variable.name}" declared NOT NULL')
+        if self.domains:
+            self.require_domain(value, self.domains.get(slot))
+        self.values[slot] = value
+
+    def assign_row(self, targets: Sequence[Target], row: Sequence[Any] | None, type_: Type) -> None:
+        """Assigns a row of a query, or NULLs, to one variable for rows or to one variable for each column."""
+        assert type_.composite is not None
+        types = type_.composite.types
+        values = (None,) * len(types) if row is None else tuple(row)
+        first, own = targets[0], self.types[targets[0].variable.slot]
+        if len(targets) == 1 and first.field is None and self.is_row(first.variable) and (
+                first.variable.is_record or types != (own,)):
+            self.assign(first, values, type_)
+            return
+        for position, target in enumerate(targets):
+            source = types[position] if position < len(types) else TEXT
+            self.assign(target, held_value(values[position], source) if position < len(types) else None, source)
+
+    def require_domain(self, value: Any, number: int | None) -> None:
+        """NotNullViolation, CheckViolation."""
+        domain = None if number is None else self.rows.catalog.get(number)
+        if not isinstance(domain, Domain):
+            return
+        if value is None and not domain.is_nullable:
+            raise NotNullViolation(f"domain {domain.name} does not allow null values")
+        for name, holds in _conditions(domain):
+            if holds((value,)) is False:
+                raise CheckViolation(f'value for domain {domain.name} violates check constraint "{name}"',
+                                     constraint=name)
+
+
+@lru_cache(maxsize=256)
+def _conditions(domain: Domain) -> list[tuple[str, Evaluator]]:
+    return [(check.name, compile_expression(check.condition.bound, {VALUE_ID: 0}, EvaluationContext()))
+            for check in domain.checks]
+
+
+# -------------------------------------------------------------------- conversions
+
+def held_value(value: Any, type_: Type) -> Any:
+    """A value of SQL as a variable holds it."""
+    return value if value is None or type_.composite is None else fields_of(value, type_.composite)
+
+
+def sql_value(value: Any, type_: Type) -> Any:
+    """The inverse of held_value()."""
+    return value if value is None or type_.composite is None else record_of(value, type_.composite)
+
+
+def converted(value: Any, source: Type, target: Type) -> Any:
+    """A held value as one of another type: by the cast for assignments, or else by way of its text."""
+    return value if value is None or source is target else _converter(source, target)(value)
+
+
+@lru_cache(maxsize=1024)
+def _converter(source: Type, target: Type) -> Callable[[Any], Any]:
+    own, other = source.composite, target.composite
+    if own is not None and other is not None:
+        if own.types == other.types:
+            return tuple
+        missing = (None,) * (len(other.types) - len(own.types))
+        return lambda row: (*[sql_value(converted(held_value(value, one), one, two), two)
+                              for value, one, two in zip(row, own.types, other.types, strict=False)], *missing)
+    if own is None and other is None and can_cast(source, target, Context.ASSIGNMENT):
+        return caster(source, target)
+    read = caster(TEXT, target)
+    return lambda value: held_value(read(output_text(sql_value(value, source), source)), target)

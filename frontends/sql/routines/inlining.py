@@ -1,0 +1,212 @@
+"""Prepares the calls of users' functions in a plan that is about to run.
+
+A function in LANGUAGE sql is replaced by its body where PostgreSQL would do that, which changes no result:
+
+    a value    SELECT expression, without a table, a subquery or an aggregate
+    rows       one SELECT, of a function that is neither VOLATILE nor STRICT
+
+Calls that stay and may change rows are moved behind ORDER BY, LIMIT and FOR UPDATE, so that they are made once for each
+row of the result, in its order.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import lru_cache, partial
+from typing import Any, TypeVar
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog.objects import Function
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import InvalidFunctionDefinition, QueryError, UndefinedParameter
+from phantomdb.core.query.planning.facts import CONTEXT, SUBQUERY, VOLATILE, WRITES, facts
+from phantomdb.core.query.planning.rewrite import outputs, references, transform, walk
+from phantomdb.core.query.values.coercion import Context, can_cast
+from phantomdb.core.values import BOOL, VOID, Type
+from phantomdb.frontends.sql.binders import BaseQueryBinder
+from phantomdb.frontends.sql.clauses import Clause
+from phantomdb.frontends.sql.expressions import ExpressionBinder
+from phantomdb.frontends.sql.parse import Statement, split
+from phantomdb.frontends.sql.routines.calls import leading
+from phantomdb.frontends.sql.routines.signature import Signature, body_of, signature_of
+from phantomdb.frontends.sql.scope import Scope, Variables
+
+T = TypeVar("T")
+MAX_NESTING = 16                         # of inlined functions in each other
+MAX_PARTS = 2000                         # of an inlined expression, which may repeat its arguments
+_BODY = Clause("the body of a function")
+_EXPRESSION = {"targetList", "limitOption", "op"}            # of a SelectStmt that is nothing but a SELECT list
+_TOO_VOLATILE = {"immutable": CONTEXT, "stable": VOLATILE, "volatile": 0}
+
+statements_of = lru_cache(maxsize=512)(split)
+
+
+class Arguments(Variables):
+    """The parameters of a function in LANGUAGE sql, as expressions of the statement around it."""
+
+    def __init__(self, queries: BaseQueryBinder, function: Function, values: Sequence[plan.Expression],
+                 body: Statement) -> None:
+        self._builder, self._label, self._values, self._body = queries.builder, function.name, values, body
+        self._named = {parameter.name: value for parameter, value in zip(function.parameters, values, strict=True)}
+
+    def find(self, names: Sequence[str]) -> Callable[[], plan.Expression] | None:
+        for name, *fields in (names, names[1:]) if len(names) > 1 and names[0] == self._label else (names,):
+            value = self._named.get(name)
+            if value is not None and len(fields) <= (value.type.composite is not None):
+                return partial(self._builder.field, value, *fields) if fields else partial(self._named.__getitem__,
+                                                                                           name)
+        return None
+
+    def numbered(self, number: int) -> plan.Expression:
+        index = self._body.parameters[number - 1]
+        if not isinstance(index, int) or not 0 <= index < len(self._values):
+            raise UndefinedParameter(f"there is no parameter {f'${index + 1}' if isinstance(index, int) else index}")
+        return self._values[index]
+
+
+@contextmanager
+def inside(queries: BaseQueryBinder, function: Function, arguments: Sequence[plan.Expression], body: Statement
+           ) -> Iterator[None]:
+    """Binds the body of a function, which knows its parameters and nothing of the statement around the call."""
+    before = (queries.common, queries.variables, queries.as_of, queries.past, queries.set_calls,
+              queries.asks_system_columns)
+    queries.common, queries.as_of, queries.past, queries.set_calls = [], dict(body.as_of), {}, []
+    queries.variables, queries.asks_system_columns = Arguments(queries, function, arguments, body), \
+        body.asks_system_columns
+    try:
+        yield
+    finally:
+        (queries.common, queries.variables, queries.as_of, queries.past, queries.set_calls,
+         queries.asks_system_columns) = before
+
+
+def result_types(function: Function, signature: Signature, types: Sequence[Type | None]) -> Sequence[Type]:
+    """What the columns of a function's last statement become: the fields of its result, or the result itself. `types`:
+    theirs; None for a constant without one. InvalidFunctionDefinition: they do not fit."""
+    result = signature.result
+    is_whole = result.composite is None or (len(types) == 1 and types[0] is not None and not function.is_procedure
+                                            and can_cast(types[0], result, Context.IMPLICIT))
+    wanted = (result,) if is_whole or result.composite is None else result.composite.types
+    if len(types) != len(wanted) or not all(type_ is None or can_cast(type_, target, Context.ASSIGNMENT)
+                                            for type_, target in zip(types, wanted, strict=True)):
+        raise InvalidFunctionDefinition(
+            f"return type mismatch in function declared to return {result}",
+            detail=f"The last statement returns ({', '.join(str(type_ or 'unknown') for type_ in types)}).")
+    return wanted
+
+
+def inlined(queries: BaseQueryBinder, tree: T, around: tuple[int, ...] = ()) -> T:
+    """`tree` with the bodies of the functions that can be inlined. `around`: those that it is the body of."""
+    def change(part: Any) -> Any:
+        function = queries.names.catalog.get(plan.called_routine(part) or 0)
+        if not isinstance(function, Function):
+            return part
+        arguments = part.arguments[3:]
+        may_have_steps, queries.may_have_steps = queries.may_have_steps, False
+        try:
+            if function.id not in around and len(around) < MAX_NESTING and (
+                    body := _body(queries, function, part, (*around, function.id))) is not None:
+                return body
+        except QueryError:                                   # the call raises it, if it is ever made
+            pass
+        finally:
+            queries.may_have_steps = may_have_steps
+        return replace(part, arguments=(*leading(function, part.arguments[2].type), *arguments))
+
+    return transform(tree, change)
+
+
+def _body(queries: BaseQueryBinder, function: Function, call: plan.Call | plan.TableFunction, around: tuple[int, ...]
+          ) -> plan.Part | None:
+    language, text = body_of(function)
+    arguments, signature = call.arguments[3:], signature_of(function, queries.names.catalog)
+    if language != "sql" or function.settings or signature.result == VOID or signature.result_domain or any(
+            parameter.domain for parameter in signature.parameters) or any(
+            facts(argument).traits & (VOLATILE | SUBQUERY) for argument in arguments):
+        return None
+    body, *others = statements_of(text)
+    if others or body.kind != "SelectStmt":
+        return None
+    with inside(queries, function, arguments, body):
+        if isinstance(call, plan.Call):
+            return _value(queries, function, body, call, around)
+        if function.is_set and not function.is_strict and function.volatility != "volatile" and not call.ordinality:
+            return _rows(queries, function, signature, body, call, around)
+    return None
+
+
+def _value(queries: BaseQueryBinder, function: Function, body: Statement, call: plan.Call, around: tuple[int, ...]
+           ) -> plan.Expression | None:
+    select, builder = body.node["SelectStmt"], queries.builder
+    if not select.keys() <= _EXPRESSION or len(select.get("targetList", ())) != 1 or call.type.composite is not None:
+        return None
+    value = ExpressionBinder(queries, Scope(), _BODY).bind(select["targetList"][0]["ResTarget"]["val"])
+    if facts(value).traits & SUBQUERY:
+        return None
+    value = inlined(queries, builder.assign(value, call.type, function.name), around)
+    passed = 0
+    for argument in call.arguments[3:]:
+        passed |= facts(argument).traits
+        if function.is_strict and not (isinstance(argument, plan.Literal) and argument.value is not None):
+            missing = plan.Call(BOOL, "is null", (argument,))
+            value = plan.Case(call.type, ((missing, plan.Literal(call.type, None)),), value)
+    if facts(value).traits & ~passed & _TOO_VOLATILE[function.volatility] or sum(1 for _ in walk(value)) > MAX_PARTS:
+        return None
+    return value if value.type == call.type else plan.Cast(call.type, value)
+
+
+def _rows(queries: BaseQueryBinder, function: Function, signature: Signature, body: Statement, call: plan.TableFunction,
+          around: tuple[int, ...]) -> plan.Node | None:
+    query = queries.bind(body.node)
+    types = result_types(function, signature, [None if column.id in queries.untyped else column.type
+                                               for column in query.columns])
+    if list(types) != [column.type for column in call.columns]:
+        return None
+    node, columns = queries.converted(query, types)
+    return plan.Project(inlined(queries, node, around), tuple(map(plan.Item, call.columns, columns)))
+
+
+# -------------------------------------------------------------------- calls that may change rows
+
+def prepared(queries: BaseQueryBinder, statement: plan.Query | plan.Change) -> plan.Query | plan.Change:
+    """The statement as it runs. It may get another step."""
+    queries.steps[:] = [replace(step, statement=_ordered(inlined(queries, step.statement))) for step in queries.steps]
+    statement = inlined(queries, statement)
+    if not isinstance(statement, plan.Query) or statement.locks is None or not facts(statement.plan).traits & WRITES:
+        return _ordered(statement)
+    top = transform(statement.plan, _postponed)
+    if not isinstance(top, plan.Project):
+        return _ordered(statement)
+    # the rows are looked for several times while they are locked
+    columns, number = outputs(top.input), queries.new_table()
+    locking = plan.Query(top.input, ("",) * len(columns), columns, statement.locks)
+    queries.steps.append(plan.Step(_ordered(locking), columns, number))
+    return replace(statement, plan=plan.Project(plan.CommonScan(number, columns), top.items), locks=None)
+
+
+def _ordered(statement: T) -> T:
+    is_repeated = isinstance(statement, plan.Query) and statement.locks is not None
+    return transform(statement, _reading if is_repeated else _postponed)
+
+
+def _reading(part: Any) -> Any:
+    if plan.called_routine(part) is None:
+        return part
+    return replace(part, arguments=(part.arguments[0], plan.FALSE, *part.arguments[2:]))
+
+
+def _postponed(part: Any) -> Any:
+    """Moves the calls in a SELECT list above a Sort or a Limit."""
+    if not isinstance(part, plan.Sort | plan.Limit) or not isinstance(below := part.input, plan.Project):
+        return part
+    keys = references(part.keys) if isinstance(part, plan.Sort) else set()
+    late = [item for item in below.items if facts(item.expression).traits & WRITES and item.column.id not in keys]
+    if not late:
+        return part
+    if isinstance(part, plan.Limit):
+        return plan.Project(replace(part, input=below.input), below.items)
+    early = [item for item in below.items if item not in late]
+    needed = references(tuple([item.expression for item in late])) - {item.column.id for item in early}
+    early += [plan.Item(column, column) for column in outputs(below.input) if column.id in needed]
+    return plan.Project(plan.Sort(plan.Project(below.input, tuple(early)), part.keys), tuple([
+        item if item in late else plan.Item(item.column, item.column) for item in below.items]))

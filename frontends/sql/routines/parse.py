@@ -1,0 +1,216 @@
+"""Reads a body in PL/pgSQL with PostgreSQL's parser for it (libpg_query).
+
+That parser has no catalog, so it takes every variable of a table's type for a scalar. Its tree leaves out aliases, the
+defaults of records, the variable after RETURN NEXT, and which block declares a variable. So the declarations are read
+here, and the parser gets simple ones in their place:
+
+    DECLARE n ALIAS FOR $1; r item%ROWTYPE := f(n); BEGIN     ->     DECLARE "n" int; "r" record; BEGIN
+
+The nodes of the tree are described in PostgreSQL's plpgsql.h. Fields that are zero, false or empty are left out.
+"""
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from phantomdb.core._ext.text import sql_text
+from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure, UndefinedObject
+from phantomdb.frontends.sql.datatypes import type_named
+from phantomdb.frontends.sql.parse import Node, parsed
+
+NO_VALUE = "(DEFAULT)"                   # stands for the missing expression of RETURN NEXT;
+_BEFORE_STATEMENT = {"", ";", ">>", "begin", "then", "else", "loop"}
+_AFTER_TYPE = {"collate", "not", ":", "=", "default", ";"}
+_SCALARS = {"int", "integer", "bigint", "smallint", "boolean", "real", "decimal", "character", "char"}
+_CONFLICTS = {"error": "error", "use_column": "column", "use_variable": "variable"}
+_CURSORS = "cursors in PL/pgSQL are not supported; loop over the query with FOR"
+
+
+class Declaration(NamedTuple):
+    """`alias`: the names of the variable that it is another name for. `default`: an expression, or ""."""
+
+    name: str
+    type: str = ""
+    default: str = ""
+    is_constant: bool = False
+    is_required: bool = False
+    alias: tuple[str, ...] = ()
+
+
+class Body(NamedTuple):
+    """`statements`: its outermost block. `datums`: the variables, as the tree numbers them. `declarations`: by the line
+    of their block. `definitions`: the texts of statements that the tree has stand-ins for. `conflict`: what a name
+    means that is both a variable and a column."""
+
+    statements: list[Node]
+    datums: list[Node]
+    declarations: dict[int, list[Declaration]]
+    definitions: dict[str, str]
+    conflict: str
+
+
+def parse_body(text: str, label: str, variables: Mapping[str, bool]) -> Body:
+    """`variables`: those that the body has from the start, and whether each is a row; `label` qualifies them.
+    SyntaxFailure, UndefinedObject, FeatureNotSupported, StatementTooComplex."""
+    import pgparse
+    editor = _Editor(text)
+    body = editor.edited()
+    known = {**dict.fromkeys(editor.loop_variables, True), **variables}
+    own = "".join([_declared(name, is_row and (name in editor.dotted)) for name, is_row in known.items()])
+    whole = f"<<{_quoted(label)}>> DECLARE {own} BEGIN".replace("\n", " ") + f"\n{body}\n; END"
+    source = whole.replace("'", "''")
+    try:
+        (tree,) = parsed(pgparse.parse_pgsql, f"CREATE FUNCTION f() RETURNS SETOF int LANGUAGE plpgsql AS '{source}'")
+    except pgparse.PGQueryError as error:
+        message = str(error.message)
+        raise (UndefinedObject if message.startswith("unrecognized exception") else SyntaxFailure)(message) from None
+    function = tree["PLpgSQL_function"]
+    statements = function["action"]["PLpgSQL_stmt_block"]["body"]
+    statements = [node for node in statements if node != {"PLpgSQL_stmt_return": {}}]    # the parser adds this one
+    if len(statements) != 1 or "PLpgSQL_stmt_block" not in statements[0]:
+        raise SyntaxFailure("the body of a function in PL/pgSQL is one block: BEGIN ... END")
+    return Body(statements, function["datums"], editor.declarations, editor.definitions, editor.conflict)
+
+
+def split_assignment(text: str) -> tuple[str, str]:
+    """(target, value) of a[1] := 2."""
+    data, depth = text.encode(), 0
+    for _, start, stop in sql_text.tokens(text):
+        token = data[start:stop]
+        depth += (token == b"[") - (token == b"]")
+        if not depth and token[:1] in (b":", b"="):
+            return data[:start].decode(), data[data.index(b"=", start) + 1:].decode()
+    raise SyntaxFailure(f'syntax error in the assignment "{text}"')
+
+
+def _quoted(name: str) -> str:
+    return '"' + name.replace('"', '""') + '"'
+
+
+def _declared(name: str, is_row: bool) -> str:
+    return f"{_quoted(name)} {'record' if is_row else 'int'}; "
+
+
+class _Editor:
+    """Writes the text that the parser is to see."""
+
+    def __init__(self, text: str) -> None:
+        self.data, self.tokens = text.encode(), sql_text.tokens(text)
+        # as PostgreSQL folds them: only the letters of ASCII
+        self.words = [self.data[start:stop].lower().decode() if kind in (
+            sql_text.WORD, sql_text.MARK, sql_text.OPERATOR) else "?" for kind, start, stop in self.tokens]
+        self.dotted = {self._name(index - 1) for index, word in enumerate(self.words) if word == "." and index}
+        # FOR row IN query needs no declaration here
+        self.loop_variables = [self._name(index + 1) for index, word in enumerate(self.words)
+                               if word == "for" and self.words[index + 2:index + 3] == ["in"]]
+        self.declarations: dict[int, list[Declaration]] = {}
+        self.definitions: dict[str, str] = {}
+        self.conflict = "error"
+        self._out: list[bytes] = []
+        self._copied, self._line = 0, 2
+
+    def edited(self) -> str:
+        words, index = self.words, 0
+        while words[index:index + 1] == ["#"] and index + 2 < len(words):
+            self._option(*words[index + 1:index + 3])
+            self._replace(index, index + 3, "")
+            index += 3
+        first, end = index, len(words) - (words[-1:] == [";"])
+        while index < end:
+            is_statement = index == first or words[index - 1] in _BEFORE_STATEMENT
+            index = self._statement(index) if is_statement else index + 1
+        return b"".join([*self._out, self.data[self._copied:self.tokens[end - 1][2] if end else 0]]).decode()
+
+    def _option(self, name: str, value: str) -> None:
+        if name == "variable_conflict" and value in _CONFLICTS:
+            self.conflict = _CONFLICTS[value]
+        elif name not in ("print_strict_params", "option"):
+            raise SyntaxFailure(f'syntax error at or near "{value if name == "variable_conflict" else name}"')
+
+    def _statement(self, index: int) -> int:
+        """Edits the statement that may begin at a token. Returns the next token to look at."""
+        word, following = self.words[index], self.words[index + 1:index + 4]
+        if word == "declare":
+            return self._section(index)
+        if word == "return" and following[:1] == ["next"] and ";" in following[1:]:
+            stop = index + 1 + following.index(";")
+            self._replace(index, stop, f"RETURN NEXT {NO_VALUE if stop == index + 2 else ''}"
+                          + (f"({self._text(index + 2, stop)})" if stop > index + 2 else ""))
+            return stop
+        if word in ("create", "alter", "drop") and following[:1] not in ([":"], ["="], ["."], ["["]) and (
+                {"collection", "enforced"} & set(self.words[index:(stop := self._until(index, {";"}))])):
+            stand_in = f"DO '{len(self.definitions)}' LANGUAGE definition"               # it has syntax of our own
+            self.definitions[stand_in] = self._text(index, stop)
+            self._replace(index, stop, stand_in)
+            return stop
+        if word in ("open", "fetch", "move", "close") and following[:1] not in ([":"], ["="], ["."], ["["]) and (
+                self.words[index - 1] not in ("then", "else")):
+            raise FeatureNotSupported(_CURSORS)
+        return index + 1
+
+    def _section(self, first: int) -> int:
+        """DECLARE ... BEGIN. The word BEGIN gets a line of its own, by which its block is known."""
+        index, declarations = first, list[Declaration]()
+        while (word := self._word(index)) != "begin":
+            if word == "declare":
+                index += 1
+                continue
+            stop = self._until(index, {";"})
+            declarations.append(self._declaration(index, stop))
+            index = stop + 1
+        simple = "".join([_declared(item.name, item.name in self.dotted and not _is_scalar(item.type))
+                          for item in declarations])
+        self._replace(first, index + 1, f"DECLARE {simple}\nBEGIN\n")
+        self.declarations[self._line - 1] = declarations
+        return index + 1
+
+    def _declaration(self, first: int, stop: int) -> Declaration:
+        """name ALIAS FOR other, or name [CONSTANT] type [COLLATE name] [NOT NULL] [:= value]"""
+        name, words = self._name(first), self.words
+        if words[first + 1:first + 3] == ["alias", "for"]:
+            return Declaration(name, alias=tuple([self._name(index) for index in range(first + 3, stop, 2)]))
+        if {"cursor", "refcursor"} & set(words[first + 1:first + 2]) or words[first + 1] in ("scroll", "no"):
+            raise FeatureNotSupported(_CURSORS)
+        is_constant = words[first + 1] == "constant"
+        start = first + 1 + is_constant
+        index = type_stop = self._until(start, _AFTER_TYPE)
+        if words[index] == "collate":
+            index = self._until(index + 1, _AFTER_TYPE)
+        is_required = words[index:index + 2] == ["not", "null"]
+        index += 2 * is_required
+        value = index + (2 if words[index:index + 2] == [":", "="] else words[index] in ("=", "default"))
+        if start == type_stop or (value == index) is not (value == stop):
+            raise SyntaxFailure(f'syntax error in the declaration of "{name}"')
+        return Declaration(name, self._text(start, type_stop), self._text(value, stop), is_constant, is_required)
+
+    # ---------------------------------------------------------------- tokens
+
+    def _word(self, index: int) -> str:
+        if index >= len(self.words):
+            raise SyntaxFailure("syntax error at end of input")
+        return self.words[index]
+
+    def _until(self, index: int, ends: set[str]) -> int:
+        while self._word(index) not in ends:
+            index += 1
+        return index
+
+    def _name(self, index: int) -> str:
+        kind, start, stop = self.tokens[index]
+        written = self.data[start:stop]
+        name = written[1:-1].replace(b'""', b'"') if kind == sql_text.NAME else written.lower()
+        return name[:63].decode(errors="ignore")
+
+    def _text(self, first: int, stop: int) -> str:
+        return self.data[self.tokens[first][1]:self.tokens[stop - 1][2]].decode() if first < stop else ""
+
+    def _replace(self, first: int, stop: int, text: str) -> None:
+        part = self.data[self._copied:self.tokens[first][1]] + f" {text} ".encode()
+        self._out.append(part)
+        self._copied, self._line = self.tokens[stop - 1][2], self._line + part.count(b"\n")
+
+
+def _is_scalar(type_: str) -> bool:
+    """Whether the name of a type alone tells that it is no row."""
+    word = type_.lower().replace("(", " ").split(" ")[0]
+    return word in _SCALARS or type_named(word) is not None or type_.endswith("]")

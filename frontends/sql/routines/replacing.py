@@ -1,0 +1,123 @@
+"""What follows when a function is replaced or altered: expressions that it is inlined into get its new body, and
+indexes over it are built again."""
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
+from typing import Any
+
+from phantomdb.core._ext.dataclass import fields, is_dataclass, replace
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.definition import views_over
+from phantomdb.core.catalog.functions import calls
+from phantomdb.core.catalog.objects import Domain, Function, IndexState, StoredExpression, Table, Trigger, View
+from phantomdb.core.catalog.work import BuildIndex, Change, DropRange, RebindView, RowWork
+from phantomdb.core.query.builder import Builder
+from phantomdb.core.query.errors import QueryError
+from phantomdb.core.values import Type
+from phantomdb.frontends.sql import definitions_expressions as x
+from phantomdb.frontends.sql.definitions_nodes import Written
+from phantomdb.frontends.sql.definitions_steps import Work
+from phantomdb.frontends.sql.definitions_views import with_views_over
+from phantomdb.frontends.sql.names import Names
+from phantomdb.frontends.sql.queries import QueryBinder
+from phantomdb.frontends.sql.routines.inlining import inlined
+from phantomdb.frontends.sql.routines.signature import body_of
+
+
+def with_replaced(work: Work, catalog: Catalog, function: Function) -> Change:
+    """Puts `function` in the place of the one with its id."""
+    old, catalog = catalog.get(function.id), catalog.with_object(function)
+    assert isinstance(old, Function)
+    has_new_values = (body_of(old), old.is_strict, old.settings) != (
+        body_of(function), function.is_strict, function.settings)
+    builds: list[RowWork] = []
+    for item in list(catalog.objects.values()):
+        if not isinstance(item, Table | Domain | Function):
+            continue
+        queries = _binder(work, catalog, item.schema)
+        after = _with_expressions(item, partial(_inlined_anew, queries))
+        if isinstance(item, Table) and not old.language:
+            after = _bound_anew(work, queries, after)
+        if isinstance(item, Table):
+            after = _with_indexes(catalog, item, after, builds, function.id if has_new_values else 0)
+            after = replace(after, triggers=tuple([_without_steps(trigger, function) for trigger in after.triggers]))
+        if after != item:
+            catalog = catalog.with_object(after)
+    for item in list(catalog.objects.values()) if not old.language else ():
+        view = item.materialized if isinstance(item, Table) else item
+        if isinstance(view, View) and _names_function(catalog, view.text):
+            with _or_notice(work, f"view {view.name}"):
+                catalog = with_views_over(work.names, Change(catalog, (RebindView(view.id), *[
+                    RebindView(over.id) for over in views_over(catalog, view.id)]))).catalog
+    return Change(catalog, tuple(builds))
+
+
+def _binder(work: Work, catalog: Catalog, schema: int) -> QueryBinder:
+    own = catalog.schema_by_id(schema)
+    return QueryBinder(Builder(), Names(catalog, catalog.objects[own.database].name,
+                                        [*work.names.search_path, own.name]))
+
+
+def _inlined_anew(queries: QueryBinder, stored: StoredExpression) -> StoredExpression:
+    return stored if stored.with_calls is None else replace(stored, bound=inlined(queries, stored.with_calls))
+
+
+def _with_expressions(value: Any, change: Callable[[StoredExpression], StoredExpression]) -> Any:
+    if isinstance(value, StoredExpression):
+        return change(value)
+    if isinstance(value, tuple):
+        items = [_with_expressions(item, change) for item in value]
+        return value if all(a is b for a, b in zip(items, value, strict=True)) else tuple(items)
+    if not is_dataclass(value) or isinstance(value, Type):
+        return value
+    changed = {field.name: after for field in fields(value) if field.name != "materialized" and (
+        after := _with_expressions(before := getattr(value, field.name), change)) is not before}
+    return replace(value, **changed) if changed else value
+
+
+def _with_indexes(catalog: Catalog, before: Table, after: Table, builds: list[RowWork], function: int) -> Table:
+    """An index whose entries would be others now gets a new id, and is built under it."""
+    indexes = []
+    for old, index in zip(before.indexes, after.indexes, strict=True):
+        if index != old or calls(index, function):
+            index = replace(index, id=catalog.new_id(), state=IndexState.WRITE_ONLY)
+            builds += [DropRange(old.id), BuildIndex(after.id, index.id)]
+        indexes.append(index)
+    return replace(after, indexes=tuple(indexes))
+
+
+# -------------------------------------------------------------------- what release 799e944 has stored
+
+def _bound_anew(work: Work, queries: QueryBinder, table: Table) -> Table:
+    """That release kept no trace of the functions that it inlined, so expressions are bound again from their texts."""
+    def change(stored: StoredExpression) -> StoredExpression:
+        if stored.with_calls is None and _names_function(queries.names.catalog, stored.text):
+            with _or_notice(work, f"{stored.text} in table {table.name}"):
+                again = x.converted(queries, Written.stored(stored), x.Columns.of(table))
+                return again.changed(lambda bound: queries.builder.assign(bound, stored.bound.type, table.name))
+        return stored
+
+    return replace(_with_expressions(replace(table, triggers=()), change), triggers=table.triggers)
+
+
+def _names_function(catalog: Catalog, text: str) -> bool:
+    called = {name.lower() for name in re.findall(r'(\w+)"?\s*\(', text)}
+    return any(isinstance(item, Function) and item.name.lower() in called for item in catalog.objects.values())
+
+
+@contextmanager
+def _or_notice(work: Work, what: str) -> Iterator[None]:
+    try:
+        yield
+    except QueryError as error:
+        work.notice(f"{what} keeps the functions that it was defined with; define it again: {error}")
+
+
+def _without_steps(trigger: Trigger, function: Function) -> Trigger:
+    """The steps of a trigger contain the bodies of the functions of that time."""
+    is_outdated = trigger.function == function.id or any(function.name.lower() in step.value.text.lower()
+                                                         for step in trigger.steps)
+    return replace(trigger, steps=(), is_block=True) if is_outdated else trigger

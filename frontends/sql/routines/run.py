@@ -1,0 +1,243 @@
+"""Runs functions, procedures, triggers and DO. A body is compiled once, and all sessions of a database share that.
+
+The session is already inside the statement that calls it (core/query/session_routines.py).
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+from phantomdb.core.bounded import Bounded
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Function, Table, Trigger
+from phantomdb.core.query.errors import (
+    DatatypeMismatch, InvalidFunctionDefinition, NoReturn, QueryError, StatementTooComplex, UndefinedFunction,
+)
+from phantomdb.core.query.result import Result
+from phantomdb.core.values import BIGINT, INT, TEXT, VOID, Type, array, composed
+from phantomdb.frontends.sql import clauses as c
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.expressions import ExpressionBinder
+from phantomdb.frontends.sql.names import Names
+from phantomdb.frontends.sql.parameters import Parameters
+from phantomdb.frontends.sql.parse import Node, Statement, split
+from phantomdb.frontends.sql.routines.calls import bind_procedure
+from phantomdb.frontends.sql.routines.declarations import Declared
+from phantomdb.frontends.sql.routines.embedded import embedded, unplaced
+from phantomdb.frontends.sql.routines.frame import FOUND, Frame, Namespace, Variable, converted, held_value, sql_value
+from phantomdb.frontends.sql.routines.inlining import result_types
+from phantomdb.frontends.sql.routines.parse import parse_body
+from phantomdb.frontends.sql.routines.signature import Signature, body_of, signature_of
+from phantomdb.frontends.sql.routines.statements import RETURN, Compiler, Jump, Returns, Run, outputs_of
+from phantomdb.frontends.sql.scope import Scope
+from phantomdb.frontends.sql.settings import overridden
+
+CACHED_PROGRAMS = 1000
+_OF_TRIGGERS = {"tg_op": TEXT, "tg_name": TEXT, "tg_when": TEXT, "tg_level": TEXT, "tg_relid": BIGINT,
+                "tg_table_name": TEXT, "tg_relname": TEXT, "tg_table_schema": TEXT, "tg_nargs": INT,
+                "tg_argv": array(TEXT)}
+_NOTHING = Signature((), (), VOID, None)
+
+
+class Program(NamedTuple):
+    """A compiled body. `width`: of its frames. `types`: the look-ups of the types that it declares."""
+
+    run: Run
+    width: int
+    outputs: tuple[Variable, ...] = ()
+    types: Sequence[Callable[[Names], Declared]] = ()
+
+
+class _Entry(NamedTuple):
+    function: Function
+    version: int                         # of the catalog that `signature` is from
+    signature: Signature
+    program: Program
+
+
+class Programs(Bounded[tuple[int, int], _Entry]):
+    """By function, and for a trigger by its table, too: the plans in it are for the rows of one table."""
+
+    def __init__(self) -> None:
+        super().__init__(CACHED_PROGRAMS)
+
+    def of(self, function: Function, catalog: Catalog, table: int = 0) -> _Entry:
+        entry = self.get((function.id, table))
+        if entry is not None and entry.version == catalog.version:
+            return entry
+        signature = signature_of(function, catalog)
+        if table and (row := catalog.composite(table)) is not None:
+            signature = signature._replace(result=composed(row))
+        is_same = entry is not None and (entry.function, entry.signature) == (function, signature)
+        program = entry.program if entry is not None and is_same else compiled(function, signature)
+        return self.put((function.id, table), _Entry(function, catalog.version, signature, program))
+
+
+def compiled(function: Function, signature: Signature) -> Program:
+    """Raises the errors of the body's syntax, and FeatureNotSupported."""
+    language, text = body_of(function)
+    try:
+        return _of_sql(function, signature, text) if language == "sql" else _of_plpgsql(function, signature, text)
+    except QueryError as error:
+        unplaced(error)
+        raise
+    except RecursionError:
+        raise StatementTooComplex("blocks are nested too deep") from None
+
+
+def _of_plpgsql(function: Function, signature: Signature, text: str) -> Program:
+    variables, rows = {"found": Variable("found", FOUND)}, set[str]()
+    given = [("new", True), ("old", True), *[(name, False) for name in _OF_TRIGGERS]] if function.is_trigger else [
+        (parameter.name, parameter.type.composite is not None) for parameter in signature.parameters]
+    for slot, (name, is_row) in enumerate(given, 1):
+        own = [name] if function.is_trigger else [*filter(None, [name]), f"${slot}"]
+        variables |= dict.fromkeys(own, Variable(own[0], slot))
+        rows.update(own if is_row else ())
+    outputs = tuple([variables[f"${slot}"] for slot, parameter in enumerate(signature.parameters, 1)
+                     if parameter.is_output])
+    nothing = "a procedure" if function.is_procedure else "function returning void" if signature.result == VOID else ""
+    body = parse_body(text, function.name, {name: name in rows for name in variables})
+    compiler = Compiler(body, 1 + len(given), Returns(function.is_set, outputs, nothing))
+    run = compiler.statements(body.statements, Namespace(function.name, variables, None, body.conflict))
+    return Program(run, compiler.width, outputs, compiler.types)
+
+
+def _of_sql(function: Function, signature: Signature, text: str) -> Program:
+    """The last statement gives the result. Only the parameters that are passed have names and numbers."""
+    variables: dict[str, Variable] = {}
+    for slot, parameter in enumerate(signature.parameters, 1):
+        if parameter.passed is not None:
+            variables |= dict.fromkeys([f"${parameter.passed + 1}", parameter.name], Variable(parameter.name, slot))
+    namespace, texts = Namespace(function.name, variables, None, "column"), split(text)
+    has_result = signature.result != VOID
+    most_rows = 1 if has_result and not function.is_set else None
+    statements = [embedded(item.text, namespace, most_rows if item is texts[-1] else None) for item in texts]
+    fitting: tuple[Type | None, bool] = None, False
+
+    def run(frame: Frame) -> Jump:
+        nonlocal fitting
+        result, row = Result(), TEXT
+        for statement in statements:
+            result, row = statement.run(frame)
+        if not has_result:
+            return RETURN
+        if not result.has_rows:
+            raise InvalidFunctionDefinition(f"return type mismatch in function declared to return {signature.result}")
+        if (known := fitting)[0] is not row:
+            types = [None if type_ == TEXT else type_ for type_ in result.types]
+            known = fitting = row, result_types(function, signature, types) == (signature.result,)
+        rows, first = result.fetchall() if function.is_set else result.fetchmany(1), result.types[0]
+        frame.returned = [converted(held_value(values[0], first), first, signature.result) if known[1] else
+                          converted(values, row, signature.result) for values in rows]
+        if not rows and not function.is_set:
+            frame.returned.append(None)
+        return RETURN
+    return Program(run, 1 + len(signature.parameters))
+
+
+def _run(function: Function, program: Program, frame: Frame) -> None:
+    try:
+        if not function.settings:
+            program.run(frame)
+            return
+        with overridden(frame.session, function.settings):
+            program.run(frame)
+    except QueryError as error:
+        unplaced(error)
+        raise
+
+
+# -------------------------------------------------------------------- functions and procedures
+
+def call(sql: BaseSqlSession, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None) -> Any:
+    """The value of a function; with `columns`, its rows. NoReturn, and the errors of its statements."""
+    rows = sql.session.rows
+    assert rows is not None
+    _, _, signature, program = sql.session.engine.shared(Programs).of(function, rows.catalog)
+    result = signature.result
+    if function.is_strict and any(argument is None for argument in arguments):
+        values: list[Any] = [] if function.is_set else [None]
+    else:
+        values = _results(sql, function, signature, program, arguments)
+    if columns is None:
+        return sql_value(values[0], result)
+    if result.composite is None:
+        return [(value,) for value in values]
+    count = len(columns)                                     # a view keeps the columns that a table had
+    if [type_.kind for type_ in result.composite.types[:count]] != [type_.kind for type_ in columns]:
+        raise DatatypeMismatch(f"the rows of function {function.name} have other columns now; create the view again")
+    return [(None,) * count if value is None else value[:count] for value in values]
+
+
+def _results(sql: BaseSqlSession, function: Function, signature: Signature, program: Program, arguments: Sequence[Any]
+             ) -> list[Any]:
+    parameters = signature.parameters
+    frame = Frame.of(sql, program.width, [None if item.passed is None else held_value(arguments[item.passed], item.type)
+                                          for item in parameters], [item.type for item in parameters], signature.result)
+    for slot, parameter in enumerate(parameters, 1):
+        if parameter.domain is not None:
+            frame.domains[slot] = parameter.domain
+            if parameter.passed is not None:
+                frame.require_domain(frame.values[slot], parameter.domain)
+    _run(function, program, frame)
+    if not function.is_set and not frame.returned:
+        if not program.outputs and signature.result != VOID:
+            raise NoReturn
+        frame.returned.append(outputs_of(frame, program.outputs) if program.outputs else "")
+    if signature.result_domain is not None:
+        for value in frame.returned:
+            frame.require_domain(value, signature.result_domain)
+    return frame.returned
+
+
+def call_procedure(sql: BaseSqlSession, procedure: Function, arguments: Sequence[Any]) -> Sequence[Any]:
+    """Runs a procedure as a statement; returns the values of its outputs."""
+    columns = [type_ for _, type_ in procedure.columns]
+    (outputs,) = sql.session.run_routine(lambda: call(sql, procedure, arguments, columns))
+    return outputs if columns else ()
+
+
+def run_call(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+    """CALL procedure(argument, ...). UndefinedFunction, WrongObjectType, and errors of the statements in it."""
+    values, types = sql.bindings(statement, parameters)
+    with sql.session.failing(), sql.binding():
+        queries = sql.binder(statement, types)
+        invocation, query = bind_procedure(ExpressionBinder(queries, Scope(), c.SELECT), node["funccall"])
+        bound = sql.planned(queries, query, "SELECT")
+    (arguments,) = sql.session.execute(bound.statement, values).fetchall()
+    outputs, row = call_procedure(sql, invocation.function, arguments), invocation.signature.result.composite
+    return Result(tag="CALL") if row is None else Result(row.names, row.types, [tuple(outputs)], None, "CALL", 1)
+
+
+def run_block(sql: BaseSqlSession, text: str) -> None:
+    """DO. Errors of the statements in it."""
+    function = Function(0, 0, "inline_code_block", (), VOID, text, language="plpgsql")
+
+    def work() -> None:
+        program = compiled(function, _NOTHING)
+        _run(function, program, Frame.of(sql, program.width, (), ()))
+
+    sql.session.run_routine(work)
+
+
+# -------------------------------------------------------------------- triggers
+
+def fire(sql: BaseSqlSession, table: Table, trigger: Trigger, operation: str,
+         new: tuple[Any, ...] | None, old: tuple[Any, ...] | None) -> tuple[Any, ...] | None:
+    """The row that the trigger's function returns; None: NULL. NoReturn, and errors of the statements in it."""
+    catalog = sql.session.catalog
+    function = catalog.get(trigger.function)
+    if not isinstance(function, Function):
+        raise UndefinedFunction(f"the function of trigger {trigger.name} does not exist")
+    _, _, signature, program = sql.session.engine.shared(Programs).of(function, catalog, table.id)
+    row, is_ignored = signature.result, trigger.is_after or trigger.for_statement
+    frame = Frame.of(sql, program.width, [
+        *((None, None) if trigger.for_statement else (new, old)), operation, trigger.name,
+        "AFTER" if trigger.is_after else "BEFORE", "STATEMENT" if trigger.for_statement else "ROW", table.id,
+        table.name, table.name, catalog.objects[table.schema].name, len(trigger.arguments),
+        list(trigger.arguments) or None], [row, row, *_OF_TRIGGERS.values()], row)
+    _run(function, program, frame)
+    if not frame.returned:
+        raise NoReturn("control reached end of trigger procedure without RETURN")
+    returned: tuple[Any, ...] | None = None if is_ignored else frame.returned[0]
+    return returned

@@ -1,0 +1,106 @@
+"""A stored function as it is called: its types in today's catalog, its parameters and its body."""
+from __future__ import annotations
+
+from functools import lru_cache
+from typing import NamedTuple
+
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Function
+from phantomdb.core.query.errors import QueryError, UndefinedObject
+from phantomdb.core.query.values.coercion import without_parameters
+from phantomdb.core.values import VOID, Type, array, composed, record
+from phantomdb.frontends.sql.parse import split
+
+
+class Parameter(NamedTuple):
+    """`passed`: its position among the arguments of a call; None for OUT."""
+
+    name: str
+    type: Type
+    domain: int | None
+    passed: int | None
+    is_output: bool
+
+
+class Signature(NamedTuple):
+    """`parameters`: all, in their order. `result`: a composite type if there are several outputs."""
+
+    parameters: tuple[Parameter, ...]
+    arguments: tuple[Type, ...]
+    result: Type
+    result_domain: int | None
+
+    def columns(self, name: str) -> list[tuple[str, Type]]:
+        """The columns that a call in FROM has. `name`: of a single one that has none of its own."""
+        if (row := self.result.composite) is not None:
+            return list(zip(row.names, row.types, strict=True))
+        return [(next((item.name for item in self.parameters if item.is_output and item.name), name), self.result)]
+
+
+def current_type(type_: Type, catalog: Catalog) -> Type:
+    """The type of a parameter or result: without a declared length, as in PostgreSQL, and with the columns that a table
+    has by now. UndefinedObject: the table is gone."""
+    if type_.element is not None:
+        return array(current_type(type_.element, catalog))
+    if type_.composite is None or not type_.composite.id:
+        return without_parameters(type_)
+    composite = catalog.composite(type_.composite.id)
+    if composite is None:
+        raise UndefinedObject(f'type "{type_}" does not exist')
+    return composed(composite)
+
+
+def signature_of(function: Function, catalog: Catalog) -> Signature:
+    """UndefinedObject: a table whose rows it takes or returns is gone."""
+    passed = [Parameter(item.name, current_type(item.type, catalog), item.domain, position, False)
+              for position, item in enumerate(function.parameters)]
+    domains = function.domains or (None,) * max(1, len(function.columns))
+    outputs = [Parameter(name, current_type(type_, catalog), domain, None, True)
+               for (name, type_), domain in zip(function.columns, domains, strict=False)]
+    if len(outputs) > 1 or (outputs and (function.is_procedure or not function.has_outputs)):
+        result = record([item.name for item in outputs], [item.type for item in outputs])
+    else:
+        result = VOID if function.is_procedure else current_type(function.result, catalog)
+    parameters = _in_order(function.modes, passed, outputs) if function.language else \
+        _by_names(passed, outputs if function.has_outputs else [])
+    return Signature(tuple(parameters), tuple([item.type for item in passed]), result, None if outputs else domains[0])
+
+
+def _in_order(modes: str, passed: list[Parameter], outputs: list[Parameter]) -> list[Parameter]:
+    inputs, results = iter(passed), iter(outputs)
+    parameters = []
+    for mode in modes:
+        output = next(results) if mode in "ob" else None
+        parameters.append(output if output and mode == "o" else next(inputs)._replace(is_output=output is not None))
+    return parameters
+
+
+def _by_names(passed: list[Parameter], outputs: list[Parameter]) -> list[Parameter]:
+    """Release 799e944 stored no modes: an input with the name of an output is INOUT."""
+    returned, taken = {item.name for item in outputs}, {item.name for item in passed}
+    return [item._replace(is_output=item.name in returned) for item in passed] + [
+        item for item in outputs if item.name not in taken]
+
+
+def body_of(function: Function) -> tuple[str, str]:
+    """(language, text)"""
+    if function.language:
+        return function.language, function.text
+    if function.is_trigger:
+        return "plpgsql", function.text
+    return _of_block(function.block) if function.block else ("sql", function.text)
+
+
+@lru_cache(maxsize=256)
+def _of_block(block: str) -> tuple[str, str]:
+    """Release 799e944 stored the statements of LANGUAGE sql in PL/pgSQL, as BEGIN a; RETURN QUERY b; RETURN; END."""
+    inner = block.removeprefix("BEGIN ").removesuffix("; RETURN; END")
+    if len(inner) != len(block) - len("BEGIN ; RETURN; END"):
+        return "plpgsql", block
+    texts = [statement.text.removeprefix("RETURN QUERY ") for statement in split(inner)]
+    text = "; ".join([text.removeprefix("PERFORM * FROM (").removesuffix(") AS _")
+                      if text.startswith("PERFORM * FROM (") else text for text in texts])
+    try:
+        return ("plpgsql", block) if any(statement.is_select_into for statement in split(text)) else ("sql", text)
+    except QueryError:
+        return "plpgsql", block

@@ -1,0 +1,497 @@
+"""Makes a tree of closures of a body in PL/pgSQL; each runs one statement.
+
+    FOR t IN SELECT tablename FROM pg_tables WHERE schemaname = 'old' LOOP
+        EXECUTE format('DROP TABLE old.%I', t.tablename);
+    END LOOP;
+
+A closure returns None, or the Jump with which it leaves the statements around it. A body runs in its caller's
+transaction, so COMMIT and ROLLBACK are refused.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
+from typing import Any, NamedTuple
+
+from phantomdb.core.bounded import Bounded
+from phantomdb.core.query.errors import (
+    CaseNotFound, ConstantAssigned, DatatypeMismatch, FeatureNotSupported, InvalidParameterValue, NoDataFound,
+    NullValueNotAllowed, SyntaxFailure, TooManyRows, UndefinedObject,
+)
+from phantomdb.core.query.result import Result
+from phantomdb.core.values import INT, TEXT, Type
+from phantomdb.frontends.sql.names import Names
+from phantomdb.frontends.sql.parse import Node, Statement, names_of, part, split
+from phantomdb.frontends.sql.routines import exceptions
+from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record
+from phantomdb.frontends.sql.routines.embedded import (
+    ChangedElement, EmbeddedCall, EmbeddedExpression, EmbeddedStatement, embedded,
+)
+from phantomdb.frontends.sql.routines.frame import (
+    FOUND, Frame, Namespace, Target, Variable, converted, held_value, sql_value,
+)
+from phantomdb.frontends.sql.routines.parse import NO_VALUE, Body, split_assignment
+
+DYNAMIC_TEXTS = 16                       # of one EXECUTE, whose plans are kept
+
+
+class Jump(NamedTuple):
+    """EXIT, CONTINUE or RETURN. `label`: of the loop or block; "": the innermost loop."""
+
+    word: str
+    label: str = ""
+
+
+RETURN = Jump("return")
+Run = Callable[[Frame], Jump | None]
+_Rows = Callable[[Frame], tuple[Result, Type]]
+
+
+class Returns(NamedTuple):
+    """What RETURN may have. `outputs`: the variables that are the result. `nothing`: why it has no value, if so."""
+
+    is_set: bool = False
+    outputs: tuple[Variable, ...] = ()
+    nothing: str = ""
+
+
+def outputs_of(frame: Frame, outputs: Sequence[Variable]) -> Any:
+    """The result that OUT parameters make."""
+    if len(outputs) == 1 and frame.result == frame.types[outputs[0].slot]:
+        return frame.values[outputs[0].slot]
+    return tuple([sql_value(frame.values[item.slot], frame.types[item.slot] or TEXT) for item in outputs])
+
+
+class Compiler:
+    """Compiles one body. `width`: the slots that its frames need; `types`: the look-ups of the types it declares."""
+
+    def __init__(self, body: Body, width: int, returns: Returns) -> None:
+        self.body, self.width, self.returns = body, width, returns
+        self.types: list[Callable[[Names], Declared]] = []
+
+    def statements(self, nodes: Sequence[Node], names: Namespace) -> Run:
+        """SyntaxFailure, FeatureNotSupported, DatatypeMismatch."""
+        steps: list[Run] = []
+        for kind, node in map(part, nodes):
+            word = kind.removeprefix("PLpgSQL_stmt_")
+            if word not in _STATEMENTS:
+                raise FeatureNotSupported(f"{word.upper()} in a block of PL/pgSQL is not supported")
+            steps.append(_STATEMENTS[word](self, node, names))
+        if len(steps) == 1:
+            return steps[0]
+
+        def run(frame: Frame) -> Jump | None:
+            for step in steps:
+                if (jump := step(frame)) is not None:
+                    return jump
+            return None
+        return run
+
+    # ---------------------------------------------------------------- parts
+
+    def _variable(self, name: str, **properties: bool) -> Variable:
+        self.width += 1
+        return Variable(name, self.width - 1, **properties)
+
+    def _target(self, path: Sequence[str], names: Namespace) -> Target:
+        target = names.find(path)
+        if target is None:
+            raise SyntaxFailure(f'"{".".join(path)}" is not a known variable')
+        if target.variable.is_constant:
+            raise ConstantAssigned(f'variable "{target.variable.name}" is declared CONSTANT')
+        return target
+
+    def _paths(self, datum: Node) -> list[list[str]]:
+        """The names of the variables that a datum of the parser stands for."""
+        kind, body = part(datum)
+        if kind == "PLpgSQL_recfield":
+            return [[*self._paths(self.body.datums[body.get("recparentno", 0)])[0], body["fieldname"]]]
+        if kind != "PLpgSQL_row":
+            return [[body["refname"]]]
+        paths = [self._paths(self.body.datums[field.get("varno", 0)])[0] for field in body["fields"]]
+        return [path if field["name"] == ".".join(path) else field["name"].split(".")     # it has a label
+                for path, field in zip(paths, body["fields"], strict=True)]
+
+    def _targets(self, datum: Node, names: Namespace) -> list[Target]:
+        return [self._target(path, names) for path in self._paths(datum)]
+
+    # ---------------------------------------------------------------- blocks and variables
+
+    def _block(self, node: Node, names: Namespace) -> Run:
+        label, declarations = node.get("label", ""), list[Callable[[Frame], None]]()
+        names = names.inner(label)
+        for declaration in self.body.declarations.get(node.get("lineno", 0), ()):
+            if declaration.alias:
+                if (other := names.find(declaration.alias)) is None or other.field is not None:
+                    raise UndefinedObject(f'variable "{".".join(declaration.alias)}" does not exist')
+                variable = other.variable
+            else:
+                variable = self._variable(declaration.name, is_record=is_record(declaration),
+                                          is_constant=declaration.is_constant, is_required=declaration.is_required)
+                declarations.append(declaring(declaration, variable, names, self.types))
+            names = names._replace(variables={**names.variables, declaration.name: variable})
+        body = self.statements(node.get("body", ()), names)
+        if "exceptions" in node:
+            state, message = (self._variable(name, is_constant=True) for name in ("sqlstate", "sqlerrm"))
+            handlers = [item["PLpgSQL_exception"] for item in node["exceptions"]["PLpgSQL_exception_block"]["exc_list"]]
+            body = exceptions.guarded(body, [
+                ([item["PLpgSQL_condition"]["condname"] for item in handler["conditions"]],
+                 self.statements(handler.get("action", ()), names.inner("", state, message))) for handler in handlers],
+                state.slot, message.slot)
+        if not declarations and not label:
+            return body
+        leaving = Jump("exit", label) if label else None
+
+        def run(frame: Frame) -> Jump | None:
+            for declare in declarations:
+                declare(frame)
+            jump = body(frame)
+            return None if jump == leaving else jump
+        return run
+
+    def _assign(self, node: Node, names: Namespace) -> Run:
+        written, text = split_assignment(_text(node["expr"]))
+        statement = Statement(f"SELECT {written}")
+        place = statement.node["SelectStmt"]["targetList"][0]["ResTarget"]["val"]
+        steps = place["A_Indirection"]["indirection"] if "A_Indirection" in place else []
+        path = _path(place["A_Indirection"]["arg"] if steps else place, statement) or []
+        has_subscripts = any("A_Indices" in step for step in steps)
+        target = self._target(path if has_subscripts else [*path, *names_of(steps)], names)
+        value = ChangedElement(f"{written}, {text}", names) if has_subscripts else EmbeddedExpression(text, names)
+        return lambda frame: frame.assign(target, *value.value(frame))
+
+    def _getdiag(self, node: Node, names: Namespace) -> Run:
+        items = [(self._targets(self.body.datums[item.get("target", 0)], names)[0], exceptions.diagnostic(item["kind"]))
+                 for item in (item["PLpgSQL_diag_item"] for item in node["diag_items"])]
+
+        def run(frame: Frame) -> None:
+            for target, value in items:
+                frame.assign(target, *value(frame))
+        return run
+
+    def _raise(self, node: Node, names: Namespace) -> Run:
+        options = [(exceptions.OPTIONS[item.get("opt_type", 0)], _expression(item["expr"], names))
+                   for item in (item["PLpgSQL_raise_option"] for item in node.get("options", ()))]
+        return exceptions.raising(node["elog_level"], node.get("condname"), node.get("message"),
+                                  [_expression(item, names) for item in node.get("params", ())], options)
+
+    def _assert(self, node: Node, names: Namespace) -> Run:
+        return exceptions.asserting(_expression(node["cond"], names),
+                                    _expression(node["message"], names) if "message" in node else None)
+
+    # ---------------------------------------------------------------- SQL
+
+    def _execsql(self, node: Node, names: Namespace) -> Run:
+        is_strict = "strict" in node
+        statement = embedded(_text(node["sqlstmt"]), names, 1 + is_strict if "into" in node else None)
+        targets = self._targets(node["target"], names) if "into" in node else None
+        is_change = statement.statement.kind != "SelectStmt"
+        sets_found = statement.statement.word not in ("CREATE", "ALTER", "DROP", "SET", "LOCK", "TRUNCATE")
+
+        def run(frame: Frame) -> None:
+            result, row = statement.run(frame)
+            if targets is not None:
+                _into(frame, targets, result, row, is_strict=is_strict, is_single=is_change)
+            elif result.has_rows:
+                raise SyntaxFailure("query has no destination for result data; use PERFORM instead")
+            else:
+                frame.row_count = max(0, result.row_count)
+            if sets_found:
+                frame.values[FOUND] = frame.row_count > 0
+        return run
+
+    def _perform(self, node: Node, names: Namespace) -> Run:
+        statement = EmbeddedStatement(_text(node["expr"]), names)
+
+        def run(frame: Frame) -> None:
+            frame.row_count = len(statement.run(frame)[0])
+            frame.values[FOUND] = frame.row_count > 0
+        return run
+
+    def _call(self, node: Node, names: Namespace) -> Run:
+        text = _text(node["expr"])
+        statement = embedded(self.body.definitions.get(text, text), names)
+
+        def run(frame: Frame) -> None:
+            if not isinstance(statement, EmbeddedCall):
+                statement.run(frame)
+                return
+            invocation, values = statement.call(frame)
+            written = dict(zip(invocation.places, statement.statement.node["CallStmt"]["funccall"].get("args", ()),
+                               strict=True))
+            outputs = [parameter for parameter in invocation.signature.parameters if parameter.is_output]
+            for parameter, value in zip(outputs, values, strict=True):
+                argument = written.get(parameter.passed or 0, {})
+                path = _path(argument.get("NamedArgExpr", {}).get("arg", argument), statement.statement)
+                if path is None:
+                    raise SyntaxFailure(f'procedure parameter "{parameter.name}" is an output parameter but '
+                                        "corresponding argument is not writable")
+                frame.assign(self._target(path, names), held_value(value, parameter.type), parameter.type)
+        return run
+
+    def _dynexecute(self, node: Node, names: Namespace) -> Run:
+        execute, is_strict = _dynamic(node["query"], node, names), "strict" in node
+        targets = self._targets(node["target"], names) if "into" in node else None
+
+        def run(frame: Frame) -> None:
+            result, row = execute(frame)
+            if targets is not None:
+                _into(frame, targets, result, row, is_strict=is_strict, is_single=False)
+            frame.row_count = len(result) if result.has_rows else max(0, result.row_count)
+        return run
+
+    # ---------------------------------------------------------------- RETURN
+
+    def _return(self, node: Node, names: Namespace) -> Run:
+        is_set, outputs, nothing = self.returns
+        if "expr" not in node:
+            if not (is_set or outputs or nothing):
+                raise SyntaxFailure('missing expression at or near ";"')
+            return lambda _frame: RETURN
+        if is_set or outputs or nothing:
+            why = "function returning set" if is_set else nothing or "function with OUT parameters"
+            raise (SyntaxFailure if nothing == "a procedure" else DatatypeMismatch)(
+                f"RETURN cannot have a parameter in {why}")
+        value = _expression(node["expr"], names)
+
+        def run(frame: Frame) -> Jump:
+            frame.returned.append(_as_result(*value.value(frame), frame.result))
+            return RETURN
+        return run
+
+    def _return_next(self, node: Node, names: Namespace) -> Run:
+        self._require_set("NEXT")
+        outputs = self.returns.outputs
+        if (_text(node["expr"]) == NO_VALUE) is not bool(outputs):
+            raise DatatypeMismatch("RETURN NEXT cannot have a parameter in function with OUT parameters") \
+                if outputs else SyntaxFailure('missing expression at or near ";"')
+        if outputs:
+            return lambda frame: frame.returned.append(outputs_of(frame, outputs))
+        value = _expression(node["expr"], names)
+        return lambda frame: frame.returned.append(_as_result(*value.value(frame), frame.result))
+
+    def _return_query(self, node: Node, names: Namespace) -> Run:
+        self._require_set("QUERY")
+        query = _dynamic(node["dynquery"], node, names) if "dynquery" in node else \
+            embedded(_text(node["query"]), names).run
+
+        def run(frame: Frame) -> None:
+            (result, row), wanted = query(frame), frame.result
+            if not result.has_rows:
+                raise SyntaxFailure("RETURN QUERY needs a statement that returns rows")
+            if len(result.types) != (1 if wanted.composite is None else len(wanted.composite.types)):
+                raise DatatypeMismatch("structure of query does not match function result type")
+            rows, first = result.fetchall(), result.types[0]
+            frame.returned += [converted(values, row, wanted) for values in rows] if wanted.composite is not None else [
+                converted(held_value(value, first), first, wanted) for value, in rows]
+            frame.row_count, frame.values[FOUND] = len(rows), bool(rows)
+        return run
+
+    def _require_set(self, word: str) -> None:
+        if not self.returns.is_set:
+            raise DatatypeMismatch(f"cannot use RETURN {word} in a non-SETOF function")
+
+    # ---------------------------------------------------------------- branches
+
+    def _if(self, node: Node, names: Namespace) -> Run:
+        others = [item["PLpgSQL_if_elsif"] for item in node.get("elsif_list", ())]
+        branches = [(node["cond"], node.get("then_body", ())), *[(item["cond"], item.get("stmts", ()))
+                                                                 for item in others]]
+        return self._first_true(branches, self.statements(node.get("else_body", ()), names), names)
+
+    def _case(self, node: Node, names: Namespace) -> Run:
+        otherwise = self.statements(node.get("else_stmts", ()), names) if "have_else" in node else _no_case
+        branches = [(item["expr"], item.get("stmts", ()))
+                    for item in (item["PLpgSQL_case_when"] for item in node["case_when_list"])]
+        if "t_expr" not in node:
+            return self._first_true(branches, otherwise, names)
+        # the parser has rewritten the conditions to ones over a variable
+        subject, variable = _expression(node["t_expr"], names), self._variable(
+            self._paths(self.body.datums[node["t_varno"]])[0][0])
+        choose, slot = self._first_true(branches, otherwise, names.inner("", variable)), variable.slot
+
+        def run(frame: Frame) -> Jump | None:
+            frame.values[slot], frame.types[slot] = subject.value(frame)
+            return choose(frame)
+        return run
+
+    def _first_true(self, nodes: Sequence[tuple[Node, Sequence[Node]]], otherwise: Run, names: Namespace) -> Run:
+        branches = [(_expression(condition, names), self.statements(body, names)) for condition, body in nodes]
+
+        def run(frame: Frame) -> Jump | None:
+            for condition, body in branches:
+                if condition.holds(frame):
+                    return body(frame)
+            return otherwise(frame)
+        return run
+
+    # ---------------------------------------------------------------- loops
+
+    def _repeated(self, node: Node, names: Namespace, turns: Callable[[Frame], Iterable[object]], *,
+                  sets_found: bool = True) -> Run:
+        """A loop. `turns` yields before each iteration, for which it has set the variables."""
+        label, body = node.get("label", ""), self.statements(node.get("body", ()), names)
+
+        def run(frame: Frame) -> Jump | None:
+            found, leaving = False, None
+            for _ in turns(frame):
+                found = True
+                frame.turn()
+                if (jump := body(frame)) is not None:
+                    is_own = jump is not RETURN and jump.label in ("", label)
+                    if not is_own or jump.word == "exit":
+                        leaving = None if is_own else jump
+                        break
+            if sets_found:
+                frame.values[FOUND] = found
+            return leaving
+        return run
+
+    def _loop(self, node: Node, names: Namespace) -> Run:
+        """LOOP and WHILE."""
+        holds = _expression(node["cond"], names).holds if "cond" in node else bool
+        return self._repeated(node, names, lambda frame: iter(partial(holds, frame), False), sets_found=False)
+
+    def _fori(self, node: Node, names: Namespace) -> Run:
+        variable, sign = self._variable(self._paths(node["var"])[0][0]), -1 if "reverse" in node else 1
+        bounds = [(words, _expression(node[name], names)) for name, words in (
+            ("lower", "lower bound"), ("upper", "upper bound"), ("step", "BY value")) if name in node]
+
+        def turns(frame: Frame) -> Iterator[None]:
+            values = [bound.value_as(frame, INT) for _, bound in bounds]
+            if None in values:
+                raise NullValueNotAllowed(f"{bounds[values.index(None)][0]} of FOR loop cannot be null")
+            first, last, step = (*values, 1)[:3]
+            if step <= 0:
+                raise InvalidParameterValue("BY value of FOR loop must be greater than zero")
+            numbers = range(first, last + sign, sign * step)
+            frame.types[variable.slot] = INT
+            for frame.values[variable.slot] in numbers:
+                yield
+        return self._repeated(node, names.inner(node.get("label", ""), variable), turns)
+
+    def _fors(self, node: Node, names: Namespace) -> Run:
+        return self._over_rows(node, names, embedded(_text(node["query"]), names).run)
+
+    def _dynfors(self, node: Node, names: Namespace) -> Run:
+        return self._over_rows(node, names, _dynamic(node["query"], node, names))
+
+    def _over_rows(self, node: Node, names: Namespace, query: _Rows) -> Run:
+        (path, *others) = self._paths(node["var"])
+        if not others and len(path) == 1 and names.find(path) is None:
+            names = names.inner("", self._variable(path[0], is_record=True))
+        targets = self._targets(node["var"], names)
+
+        def turns(frame: Frame) -> Iterator[None]:
+            result, row = query(frame)
+            if not result.has_rows:
+                raise SyntaxFailure("FOR needs a statement that returns rows")
+            is_empty = True
+            for values in result:
+                is_empty = False
+                frame.assign_row(targets, values, row)
+                yield
+            if is_empty:
+                frame.assign_row(targets, None, row)
+        return self._repeated(node, names, turns)
+
+    def _foreach_a(self, node: Node, names: Namespace) -> Run:
+        targets, value = self._targets(self.body.datums[node.get("varno", 0)], names), _expression(node["expr"], names)
+        kept = node.get("slice", 0)
+
+        def turns(frame: Frame) -> Iterator[None]:
+            items, type_ = value.value(frame)
+            if items is None:
+                raise NullValueNotAllowed("FOREACH expression must not be null")
+            if type_.element is None:
+                raise DatatypeMismatch(f"FOREACH expression must yield an array, not type {type_}")
+            items = [items]
+            while type_.element is not None and _dimensions(type_) > kept:
+                items, type_ = [item for inner in items for item in inner], type_.element
+            for item in items:
+                if len(targets) > 1 and type_.composite is not None:
+                    frame.assign_row(targets, held_value(item, type_), type_)
+                else:
+                    frame.assign(targets[0], held_value(item, type_), type_)
+                yield
+        return self._repeated(node, names, turns)
+
+    def _exit(self, node: Node, names: Namespace) -> Run:
+        jump = Jump("exit" if "is_exit" in node else "continue", node.get("label", ""))
+        holds = _expression(node["cond"], names).holds if "cond" in node else bool
+        return lambda frame: jump if holds(frame) else None
+
+
+_STATEMENTS: dict[str, Callable[[Compiler, Node, Namespace], Run]] = {
+    "block": Compiler._block, "assign": Compiler._assign, "getdiag": Compiler._getdiag, "raise": Compiler._raise,
+    "assert": Compiler._assert, "execsql": Compiler._execsql, "perform": Compiler._perform, "call": Compiler._call,
+    "dynexecute": Compiler._dynexecute, "return": Compiler._return, "return_next": Compiler._return_next,
+    "return_query": Compiler._return_query, "if": Compiler._if, "case": Compiler._case, "loop": Compiler._loop,
+    "while": Compiler._loop, "fori": Compiler._fori, "fors": Compiler._fors, "dynfors": Compiler._dynfors,
+    "foreach_a": Compiler._foreach_a, "exit": Compiler._exit}
+
+
+def _text(node: Node) -> str:
+    text: str = node["PLpgSQL_expr"]["query"]
+    return text
+
+
+def _expression(node: Node, names: Namespace) -> EmbeddedExpression:
+    return EmbeddedExpression(_text(node), names)
+
+
+def _path(node: Node, statement: Statement) -> list[str] | None:
+    """The names of a variable in an expression; None: it is something else."""
+    if "ParamRef" in node:
+        return [f"${int(statement.parameters[node['ParamRef']['number'] - 1]) + 1}"]
+    return names_of(node["ColumnRef"]["fields"]) if "ColumnRef" in node else None
+
+
+def _dimensions(type_: Type) -> int:
+    return 0 if type_.element is None else 1 + _dimensions(type_.element)
+
+
+def _no_case(_frame: Frame) -> None:
+    raise CaseNotFound
+
+
+def _as_result(value: Any, source: Type, result: Type) -> Any:
+    if value is not None and result.composite is not None:
+        if source.composite is None:
+            raise DatatypeMismatch("cannot return non-composite value from function returning composite type")
+        if len(source.composite.types) != len(result.composite.types):
+            raise DatatypeMismatch("returned record type does not match expected record type")
+    return converted(value, source, result)
+
+
+def _into(frame: Frame, targets: Sequence[Target], result: Result, row: Type, *, is_strict: bool, is_single: bool
+          ) -> None:
+    """Assigns the first row, or NULLs. `is_single`: there may be no second one. NoDataFound, TooManyRows."""
+    if not result.has_rows:
+        raise SyntaxFailure("INTO used with a command that cannot return data")
+    rows = result.fetchmany(2)
+    if len(rows) > 1 and (is_strict or is_single):
+        raise TooManyRows
+    if is_strict and not rows:
+        raise NoDataFound
+    frame.assign_row(targets, rows[0] if rows else None, row)
+    frame.row_count = min(1, len(rows))
+
+
+def _dynamic(text: Node, node: Node, names: Namespace) -> _Rows:
+    """EXECUTE text [USING value, ...]. Its statements know these values as $1, $2, ..., and no variable."""
+    query, using = _expression(text, names), [_expression(item, names) for item in node.get("params", ())]
+    namespace = Namespace("", {f"${number}": Variable(f"${number}", number) for number in range(1, len(using) + 1)})
+    known: Bounded[str, list[EmbeddedStatement]] = Bounded(DYNAMIC_TEXTS)
+
+    def run(frame: Frame) -> tuple[Result, Type]:
+        if (written := query.value_as(frame, TEXT)) is None:
+            raise NullValueNotAllowed("query string argument of EXECUTE is null")
+        values = [value.value(frame) for value in using]
+        inner = Frame.of(frame.sql, len(values) + 1, [value for value, _ in values], [type_ for _, type_ in values])
+        outcome = Result(), TEXT
+        for statement in known.get(written) or known.put(written, [embedded(item.text, namespace)
+                                                                   for item in split(written)]):
+            outcome = statement.run(inner)
+        return outcome
+    return run

@@ -1,0 +1,77 @@
+"""CREATE, ALTER and DROP TRIGGER. Triggers fire for all writers: SQL, documents and GraphQL."""
+from __future__ import annotations
+
+from functools import partial
+
+from phantomdb.core.catalog import triggers
+from phantomdb.core.catalog.dependencies import columns_of
+from phantomdb.core.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import (
+    FeatureNotSupported, InvalidObjectDefinition, UndefinedFunction, WrongObjectType,
+)
+from phantomdb.core.values import TEXT
+from phantomdb.frontends.sql import definitions_expressions as x
+from phantomdb.frontends.sql.definitions_nodes import QualifiedName, Written, column_of, only
+from phantomdb.frontends.sql.definitions_steps import Work
+from phantomdb.frontends.sql.parse import Node, names_of
+from phantomdb.frontends.sql.routines.overloads import functions_named
+from phantomdb.frontends.sql.scope import Relation, Scope
+
+_INSERT, _DELETE, _UPDATE, _TRUNCATE, _BEFORE = 4, 8, 16, 32, 2
+
+
+def bind_create_trigger(work: Work, node: Node) -> None:
+    """CreateTrigStmt."""
+    only(work, node, "replace", "trigname", "relation", "funcname", "row", "timing", "events", "whenClause", "columns",
+         "args")
+    name, events = QualifiedName.of(node["relation"]), node.get("events", 0)
+    table = work.names.relation(name.name, name.schema, name.position)
+    timing, for_statement = node.get("timing", 0), not node.get("row")
+    if not isinstance(table, Table) or table.is_flexible:
+        raise FeatureNotSupported("triggers on views and collections are not supported", position=name.position)
+    if timing not in (0, _BEFORE) or table.materialized is not None:
+        raise WrongObjectType(f'"{table.name}" cannot have such a trigger', position=name.position)
+    if events & _TRUNCATE and not for_statement:
+        raise FeatureNotSupported("TRUNCATE FOR EACH ROW triggers are not supported", position=name.position)
+    if timing == _BEFORE and for_statement and events != _TRUNCATE:
+        raise FeatureNotSupported("triggers BEFORE INSERT, UPDATE or DELETE FOR EACH STATEMENT are not supported",
+                                  position=name.position)
+    path = names_of(node["funcname"])
+    function = next((item for item in functions_named(work.names, path) if not item.parameters), None)
+    if function is None:
+        raise UndefinedFunction(f"function {'.'.join(path)}() does not exist")
+    if not function.is_trigger:
+        raise InvalidObjectDefinition(f"function {'.'.join(path)} must return type trigger")
+    trigger = Trigger(
+        node["trigname"], function.id, bool(events & _INSERT), bool(events & _UPDATE), (),
+        _condition(work, table, node["whenClause"], for_statement) if "whenClause" in node else None,
+        on_delete=bool(events & _DELETE), is_after=timing == 0, is_block=True, for_statement=for_statement,
+        columns=tuple([column_of(table, name).id for name in names_of(node.get("columns", []))]),
+        arguments=tuple(names_of(node.get("args", []))), on_truncate=bool(events & _TRUNCATE))
+    work.add(lambda catalog: triggers.create_trigger(catalog, table.id, trigger, "replace" in node))
+
+
+def _condition(work: Work, table: Table, node: Node, for_statement: bool) -> StoredExpression:
+    """WHEN, over the new and the old row."""
+    new, old = ([(column.name, plan.Column(column.type, first + column.id, column.name)) for column in table.columns]
+                for first in (0, OLD))
+    columns = x.Columns(table.name, ())
+    columns.scope = Scope([Relation("new", list(new), table=table.id), Relation("old", list(old), table=table.id),
+                           Relation("", [("tg_op", plan.Column(TEXT, OPERATION, "tg_op"))])])
+    condition = x.condition(work.queries, Written(node, ""), columns, x.WHEN)
+    if for_statement and columns_of(condition) - {OPERATION}:
+        raise InvalidObjectDefinition("statement trigger's WHEN condition cannot reference column values")
+    return condition
+
+
+def drop_triggers(work: Work, paths: list[list[str]], if_exists: bool) -> None:
+    """Each path ends with the table and the trigger."""
+    for *schema, table, name in paths:
+        relation = work.names.find(table, ".".join(schema)) if work.names.has_schema([*schema, table]) else None
+        has_trigger = isinstance(relation, Table) and any(trigger.name == name for trigger in relation.triggers)
+        if if_exists and not has_trigger:
+            work.notice(f'trigger "{name}" for relation "{table}" does not exist, skipping')
+            continue
+        number = work.names.table(table, ".".join(schema)).id
+        work.add(partial(triggers.drop_trigger, table=number, name=name))
