@@ -17,8 +17,10 @@ from msgspec import Meta, Struct
 from phantomdb.cluster.log import Section
 from phantomdb.cluster.messages import Number
 
-PIECE_BYTES = 1 << 20
-PIECES_ASKED = 8                     # at a time
+PIECE_BYTES = 256 << 10
+PIECE_BYTES_MAX = 1 << 20
+PIECES_ASKED = 16                    # at a time
+RETRY_S_MAX = 16.0
 FILES_MAX = 1 << 20
 FileName = Annotated[str, Meta(pattern=r"^[0-9A-Za-z_][0-9A-Za-z_.-]*$", max_length=200)]       # never a path
 
@@ -44,7 +46,7 @@ class Request(Struct, frozen=True, array_like=True, tag=1):
     key: str = ""
     file: Number = 0
     offset: Number = 0
-    size: Annotated[int, Meta(gt=0, le=PIECE_BYTES)] = PIECE_BYTES
+    size: Annotated[int, Meta(gt=0, le=PIECE_BYTES_MAX)] = PIECE_BYTES
 
 
 class Description(Struct, frozen=True, array_like=True, tag=2):
@@ -104,7 +106,7 @@ class Fetch:
                  piece_bytes: int = PIECE_BYTES) -> None:
         self.replica, self.source = replica, source
         self.target = target
-        self.retry_s = retry_s
+        self.retry_s = self._retry_s_min = retry_s           # it grows on a slow link, which retries would only fill
         self.piece_bytes = piece_bytes
         self.checkpoint: Checkpoint | None = None
         self.is_done = False
@@ -113,11 +115,14 @@ class Fetch:
         self._plan: Iterator[Request] = iter(())             # the requests to send next
         self._waiting = 0                                    # requests without an answer
         self._moved = float("-inf")                          # time of the last progress or retry
+        self._arrived = 0.0                                  # when the last piece did
 
     def tick(self, now: float) -> list[Request]:
         """Repeat the requests that have timed out."""
         if self.is_done or now < self._moved + self.retry_s:
             return []
+        if self._waiting and self.checkpoint:
+            self.retry_s = min(2 * self.retry_s, RETRY_S_MAX)
         self._moved = now
         self._waiting = 0
         self._plan = self._missing()
@@ -137,17 +142,24 @@ class Fetch:
             return []
         elif message.data is None:
             self.checkpoint = None                           # restart with the sender's current checkpoint
+        elif (message.file, message.offset) < (self._file, self._there[self._file]):
+            self._note_arrival(now)                          # asked for twice; the next one may be behind it
+            return []
         elif self._is_next(message):
             self.target.write(message.file, message.data)
             self._there[message.file] += len(message.data)
             self._waiting -= 1
-            self._moved = now
+            self._note_arrival(now)
             self._pass_complete()
             return self._ask()
         else:
-            return []                                        # repeated, too early or damaged: the next tick asks again
-        self._moved = float("-inf")
+            return []                                        # too early or damaged: a later tick asks again
+        self._moved, self._arrived, self._waiting = float("-inf"), now, 0
         return self.tick(now)
+
+    def _note_arrival(self, now: float) -> None:
+        self.retry_s = max(self._retry_s_min, min(4 * (now - self._arrived), RETRY_S_MAX))
+        self._moved = self._arrived = now
 
     def _is_next(self, piece: Piece) -> bool:
         """Whether this is the first missing piece, and undamaged."""

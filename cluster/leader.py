@@ -79,6 +79,12 @@ class Leader:
     def _match(self, replica: int) -> int:
         return self.safe if replica == self.raft.replica else self.peers[replica].match
 
+    def progressed(self, now: float) -> float:
+        """When a majority last came closer to having all entries."""
+        peers, last = self.peers, self.term_index.newest.last
+        return self.raft.members.agreed(
+            lambda replica: peers[replica].progressed if replica in peers and peers[replica].match < last else now)
+
     # ---- each turn -------------------------------------------------------------------------------
 
     def tick(self, now: float) -> str:

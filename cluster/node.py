@@ -1,6 +1,6 @@
 """A running replica: one thread drives Raft, the engine's log and the network, and a second one syncs the disk.
 
-    commits of any thread --eventfd--+                          +--> messages, one frame for each node
+    commits of any thread --eventfd--+                          +--> messages to the other nodes
     messages ----------ZeroMQ--------+--> step, tick, turn -----+--> what is committed becomes visible
     the disk has synced --eventfd----+                          +--> a sync, when something was written
 
@@ -26,6 +26,8 @@ import zmq
 from phantomdb.cluster.checkpoints import Checkpoint, CheckpointMessage
 from phantomdb.cluster.commit_times import CommitTimes
 from phantomdb.cluster.copying import Copying
+from phantomdb.cluster.key_renewal import KeyRenewal
+from phantomdb.cluster.keys import KeyMessage, KeySet
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.raft import Raft, Turn
@@ -40,6 +42,7 @@ T = TypeVar("T")
 TICK_S = 0.05
 HELD_UP_S = 5.0                      # how long to wait for a silent but connected node: a long query may hold its GIL
 ANSWER_S = 0.5                       # how long a follower waits for the leader's read index
+PROLONG_S = 1.0                      # between two extensions of the time that commits wait for a majority
 logger = logging.getLogger("phantomdb.cluster")
 
 
@@ -71,6 +74,8 @@ class Node:
         self._read_number = int.from_bytes(os.urandom(7), "little")         # random, so that a restart reuses no number
         self._visible = 0
         self._is_recovering = False
+        self._prolonged = time.monotonic()
+        self.key_renewal: KeyRenewal | None = None
         self._arrival = IncomingCheckpoint(log.store.file_system, log.store.directory)
         self._copying = Copying(
             replica, OutgoingCheckpoints(log.store), self._arrival, self._send_checkpoint_message, self._note_arrival,
@@ -82,6 +87,15 @@ class Node:
         self._sync_due.acquire()
         self._threads = [threading.Thread(target=self._work, args=(work,), name=f"phantomdb-{name}", daemon=True)
                          for name, work in (("raft", self._drive), ("raft-disk", self._sync))]
+
+    def keep_keys(self, keys: KeySet, save: Callable[[KeySet], None]) -> None:
+        """Take part in renewals of the keys; call it before start(). `save` stores them durably, or raises OSError."""
+        def adopt(new: KeySet) -> None:
+            save(new)
+            self.transport.use_keys(new.all)
+
+        self.transport.use_keys(keys.all)
+        self.key_renewal = KeyRenewal(self.raft, keys, adopt, self.transport.send_key_message)
 
     def start(self) -> None:
         self.log.replica.set_wake_fd(self._waker)
@@ -204,17 +218,28 @@ class Node:
                 self._receive()
             if is_due:
                 next_tick = time.monotonic() + TICK_S
-                there = self.transport.there()
-                for replica in self.raft.members.all:
-                    if replica not in there:
-                        self.raft.lost(replica, time.monotonic())
-                self.raft.tick(time.monotonic())
-                self.log.replica.expire()
-                self._log_recovery()
+                self._tick()
             self.log.replica.set_paused(not self.raft.accepts)  # before a transferee is told that it has all
             self._finish(self.raft.turn(time.monotonic()))
             if self._arrived and not self._is_syncing:
                 self._install(self._arrived)
+
+    def _tick(self) -> None:
+        raft, there = self.raft, self.transport.there()
+        now = time.monotonic()
+        for replica in raft.members.all:
+            if replica not in there:
+                raft.lost(replica, now)
+        for replica, size in self.transport.arriving().items():
+            raft.arriving(replica, size, now)
+        raft.tick(now)
+        if now >= self._prolonged + PROLONG_S and raft.leading and raft.leading.progressed(now) > self._prolonged:
+            self._prolonged = now
+            self.log.replica.prolong()                       # a slow link is no reason to give up on a commit
+        self.log.replica.expire()
+        if self.key_renewal:
+            self.key_renewal.tick(now)
+        self._log_recovery()
 
     def _log_recovery(self) -> None:
         if self.raft.is_recovering != self._is_recovering:
@@ -227,6 +252,9 @@ class Node:
         for message in self.transport.receive():
             if isinstance(message, CheckpointMessage):
                 self._copying.receive(message)
+            elif isinstance(message, KeyMessage):
+                if self.key_renewal:
+                    self.key_renewal.step(message)
             else:
                 # Read the clock after receiving: the leader lease must not start before the leader sent the message.
                 self.raft.step(message, time.monotonic())

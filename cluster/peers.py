@@ -22,6 +22,8 @@ class Peer:
         self.is_lost = True          # its process seems to be gone, not just held up
         self.round = 0               # the newest heartbeat that it answered
         self.asked = float("-inf")   # when the last probe, or the oldest unanswered entry, was sent
+        self.progressed = now        # when entries last came closer to its disk
+        self._arrived_bytes = 0      # the most that it had of a large message, since `match` last grew
         self.recovers_until = 0      # its log went back when the leader's ended here
         self.reset_round = 0         # heartbeats up to this one were sent before the leader knew of that
         self._question = sent        # the entry of the last probe
@@ -50,13 +52,19 @@ class Peer:
         self.sent = last
 
     def acknowledged(self, last: int, now: float) -> None:
-        self.match = max(self.match, last)
+        if last > self.match:
+            self.match, self.progressed, self._arrived_bytes = last, now, 0
         self.sent = max(self.sent, self.match) if self.streaming else self.match
         self.streaming = True
         while self._flights and self._flights[0][0] <= self.match:
             self._flight_bytes -= self._flights.popleft()[1]
             self._window += 1
             self.asked = now
+
+    def note_arriving(self, size: int, now: float) -> None:
+        """A message that is sent again, as to a full disk, is no progress."""
+        if size > self._arrived_bytes:
+            self.progressed, self._arrived_bytes = now, size
 
     def ask(self, about: int) -> None:
         """Go back to this entry, because what was sent after it may not have arrived. A repeated probe waits for the

@@ -80,6 +80,7 @@ class Raft(RaftState):
     def __init__(self, replica: int, log: Log, now: float, settings: Settings | None = None) -> None:
         super().__init__(replica, log, settings)
         self._shared = log.start                             # this log matches the current leader's up to here
+        self._leader_committed = 0                           # the highest commit index that a leader has named
         self.leader = 0                                      # whom it follows; 0: not known
         self.leading: Leader | None = None
         self._behind = 0
@@ -152,7 +153,7 @@ class Raft(RaftState):
             if self.role is Role.CANDIDATE and message.granted:
                 self._count(message.sender, now)
         elif isinstance(message, ReadReply):
-            self.commit(min(message.index, self._shared))
+            self._learn_commit(message.index)
             self.reads.append((message.number, message.index))
         elif self.leading:
             self._step_leader(self.leading, message, now)
@@ -225,9 +226,14 @@ class Raft(RaftState):
         self._heard = now
 
     def unreachable(self, replica: int) -> None:
-        """Messages to this replica were dropped."""
+        """Entries for this replica were dropped."""
         if self.leading and (peer := self.leading.peers.get(replica)) and peer.streaming:
             peer.ask(peer.match or peer.sent)
+
+    def arriving(self, replica: int, size: int, now: float) -> None:
+        """So many bytes of a large message have reached this replica."""
+        if self.leading and (peer := self.leading.peers.get(replica)):
+            peer.note_arriving(size, now)
 
     # ---- elections -------------------------------------------------------------------------------
 
@@ -370,8 +376,14 @@ class Raft(RaftState):
         else:
             self.send(AppendReply(self.replica, message.sender, self.term, self.committed), promise=True)
 
+    def _learn_commit(self, index: int) -> None:
+        """The news of a commit may overtake its entries."""
+        if index > self._leader_committed:
+            self._leader_committed = index
+        self.commit(min(self._leader_committed, self._shared))
+
     def _answer_heartbeat(self, message: Heartbeat) -> None:
-        self.commit(min(message.committed, self._shared))
+        self._learn_commit(message.committed)
         went_back = message.match > self.committed and not self.term_index.has(message.match, message.match_term)
         if went_back:
             # It may have acknowledged all that the leader has, and it may have voted in this term.
@@ -408,7 +420,7 @@ class Raft(RaftState):
             if self.log.last != last:
                 raise Impossible(f"entries up to {last} were sent, and the log ends at {self.log.last}")
         self._shared = max(self._shared, last)
-        self.commit(min(message.committed, self._shared))
+        self._learn_commit(message.committed)
         self.send(AppendReply(self.replica, message.sender, self.term, last), promise=True)
 
     # ---- leading ---------------------------------------------------------------------------------

@@ -1,50 +1,94 @@
-"""Messages between nodes, over ZeroMQ: a ROUTER that only receives, and a DEALER to each other node that only sends.
+"""Messages between nodes, over ZeroMQ: a ROUTER that receives, and two connections to each other node that send.
 
-All messages of one turn for a node travel as one frame, since a frame costs more than its contents. Nothing depends on
-delivery: a frame that does not fit into the queue is dropped, and consensus is told.
+    control    heartbeats, votes, answers, keys: all of one turn in one frame, since a frame costs more than they do
+    bulk       entries and checkpoints, in their order; a large frame in pieces (pieces.py)
 
-    frame := version, 1 byte | cluster, 16 bytes | kind, 1 byte | MessagePack array of messages
+    frame := version, 1 byte | cluster, 16 bytes | kind, 1 byte | MessagePack array of messages, or a piece of one
 
-Pieces of checkpoints have their own connections, so that heartbeats do not queue behind them.
+So nothing small waits behind something large. Nothing depends on delivery either: a frame that does not fit into the
+queue is dropped, and consensus is told.
+
+A bulk connection begins with an empty frame, which the receiver answers with a receipt. A node of an older version
+does not, and gets its frames whole.
 
 Without keys a node talks to this machine only. With keys connections are encrypted, and a peer that lacks the cluster's
 key is refused before any of its messages is read.
 """
 from __future__ import annotations
 
+import errno
+import time
 from collections.abc import Callable, Iterator
-from contextlib import suppress
-from ipaddress import ip_address
-from typing import Any, NamedTuple
+from typing import Any
 
 import msgspec
 import zmq
 from zmq.utils import z85
-from zmq.utils.monitor import recv_monitor_message
 
-from phantomdb.cluster.checkpoints import PIECES_ASKED, CheckpointMessage
-from phantomdb.cluster.messages import AnyMessage, encode
+from phantomdb.cluster.checkpoints import CheckpointMessage
+from phantomdb.cluster.connection import Connection, endpoint
+from phantomdb.cluster.keys import KeyMessage, Keys
+from phantomdb.cluster.messages import AnyMessage, Append, encode
+from phantomdb.cluster.names import Host, host_and_port, is_loopback, resolve
+from phantomdb.cluster.pieces import PIECE_BYTES, RECEIPT, WHOLE_BYTES_MAX, Assembly, split
+
+__all__ = ["Keys", "Transport"]
 
 VERSION = b"\x01"
 CLUSTER_BYTES = 16
-CONSENSUS, CHECKPOINTS = b"c", b"p"
+CONSENSUS, CHECKPOINTS, KEYS = b"c", b"p", b"k"
+PIECE_OF = {CONSENSUS: b"C", CHECKPOINTS: b"P"}
 HEAD_BYTES = len(VERSION) + CLUSTER_BYTES
-FRAME_BYTES_MAX = 64 << 20           # above the largest transaction
-FRAMES_WAITING_MAX = 1000            # to one node
+FRAME_BYTES_MAX = 64 << 20           # a node of an older version sends and takes whole frames up to this size
+CONTROL_FRAMES_MAX = 1000            # that wait for one connection
+BULK_FRAMES_MAX = 2 * WHOLE_BYTES_MAX // PIECE_BYTES
 FRAMES_A_TURN = 256
+# ZeroMQ's own threads exchange pings, so neither the GIL nor a disk delays them. Any whole frame counts as an answer.
+PING_MS = 200
+CONTROL_TIMEOUT_MS = 800             # after that, a node counts as lost
+BULK_TIMEOUT_MS = 4000               # longer, since the end of this connection loses a frame that is half sent
+RECEIVER_TIMEOUT_MS = 30_000         # only frees what a vanished sender has left
+REBIND_S = 10.0
 _ZAP_DOMAIN = b"phantomdb"
 
-_decode: dict[bytes, Callable[[memoryview], list[Any]]] = {
+_decode: dict[bytes, Callable[[memoryview | bytearray], list[Any]]] = {
     CONSENSUS: msgspec.msgpack.Decoder(list[AnyMessage]).decode,
     CHECKPOINTS: msgspec.msgpack.Decoder(list[CheckpointMessage]).decode,
+    KEYS: msgspec.msgpack.Decoder(list[KeyMessage]).decode,
 }
+_WHOLE_OF = {piece: whole for whole, piece in PIECE_OF.items()}
 
 
-class Keys(NamedTuple):
-    """A CURVE key pair that every node of a cluster has, as zmq.curve_keypair() makes it."""
+class _Link:
+    """The connections to one node."""
 
-    public: bytes
-    secret: bytes
+    def __init__(self, address: str, host: Host, control: Connection, bulk: Connection) -> None:
+        self.address, self.host, self.control, self.bulk = address, host, control, bulk
+        self.takes_pieces = False
+        self.arrived_bytes = 0                               # of the frame on its way, by the last receipt
+
+    def tend(self, keys: tuple[Keys, ...], now: float) -> bool:
+        self.host.refresh(now, self.control.is_up)
+        was_up = self.bulk.is_up
+        if not self.bulk.tend(self.host.ips, keys, now) and was_up:
+            self.takes_pieces, self.arrived_bytes = False, 0         # another version may answer next
+        self.read_receipts()
+        return self.control.tend(self.host.ips, keys, now)
+
+    def read_receipts(self) -> None:
+        receipt = self.bulk.last_answer()
+        if receipt is not None and len(receipt) == RECEIPT.size:
+            self.takes_pieces, (self.arrived_bytes,) = True, RECEIPT.unpack(receipt)
+
+    def send_bulk(self, head: bytes, kind: bytes, body: bytes) -> bool:
+        if len(body) > PIECE_BYTES:
+            self.read_receipts()
+            if self.takes_pieces:
+                return all(map(self.bulk.send, split(head + PIECE_OF[kind], body)))
+            self.bulk.send(b"")                              # the receipt may have come between two connections
+            if len(body) + HEAD_BYTES >= FRAME_BYTES_MAX:
+                return False
+        return self.bulk.send(b"%b%b%b" % (head, kind, body))
 
 
 class Transport:
@@ -54,14 +98,13 @@ class Transport:
         if len(cluster) != CLUSTER_BYTES:
             raise ValueError(f"a cluster is named by {CLUSTER_BYTES} bytes")
         self._head = VERSION + cluster
-        self._keys = keys
-        endpoint = self._endpoint(address)
+        self._keys = (keys,) if keys else ()                 # it listens with the first, and connects with any
+        host, port = self._place(address)
+        ip = resolve(host)[0]
         self._context = zmq.Context()
         self._context.linger = 0
-        self._senders: dict[tuple[int, bytes], zmq.Socket[bytes]] = {}       # (replica, kind)
-        self._monitors: dict[int, zmq.Socket[bytes]] = {}
-        self._there: set[int] = set()                        # replicas that are connected
-        self._addresses: dict[int, str] = {}
+        self._links: dict[int, _Link] = {}
+        self._assembly = Assembly()
         self.refused = 0                                     # frames that were malformed or from another cluster
         if keys:
             # libzmq asks here about each connection before it lets it in.
@@ -69,135 +112,166 @@ class Transport:
             self._doorman.bind("inproc://zeromq.zap.01")
         else:
             self._doorman = None
-        self._receiver = self._socket(zmq.ROUTER)
+        self._receiver = self._socket(zmq.ROUTER, RECEIVER_TIMEOUT_MS, BULK_FRAMES_MAX)
+        self._receiver.ipv6 = ":" in ip
         if keys:
             self._receiver.curve_server = True
             self._receiver.curve_secretkey = keys.secret
             self._receiver.zap_domain = _ZAP_DOMAIN
         try:
-            self._receiver.bind(endpoint)
+            self._receiver.bind(endpoint(ip, port))
         except zmq.ZMQError:
             self.close()
             raise
-        self.address = self._receiver.getsockopt_string(zmq.LAST_ENDPOINT).removeprefix("tcp://")
+        self._endpoint = self._receiver.getsockopt_string(zmq.LAST_ENDPOINT)
+        self.address = self._endpoint.removeprefix("tcp://")
 
-    def _socket(self, kind: int) -> zmq.Socket[bytes]:
+    def _socket(self, kind: int, timeout_ms: int, frames_max: int) -> zmq.Socket[bytes]:
         socket = self._context.socket(kind)
         socket.maxmsgsize = FRAME_BYTES_MAX
-        socket.sndhwm = socket.rcvhwm = FRAMES_WAITING_MAX
-        # ZeroMQ's own threads exchange these heartbeats, so neither the GIL nor a disk delays them.
-        socket.heartbeat_ivl, socket.heartbeat_timeout = 200, 800
+        socket.sndhwm = socket.rcvhwm = frames_max
+        socket.heartbeat_ivl, socket.heartbeat_timeout = PING_MS, timeout_ms
         socket.handshake_ivl = 2000
         return socket
 
-    def _endpoint(self, address: str) -> str:
-        host = address.rpartition(":")[0].strip("[]")
-        if not self._keys and host != "localhost" and not _is_loopback(host):
+    def _control_socket(self) -> zmq.Socket[bytes]:
+        return self._socket(zmq.DEALER, CONTROL_TIMEOUT_MS, CONTROL_FRAMES_MAX)
+
+    def _bulk_socket(self) -> zmq.Socket[bytes]:
+        socket = self._socket(zmq.DEALER, BULK_TIMEOUT_MS, BULK_FRAMES_MAX)
+        socket.probe_router = True                           # sends the empty frame
+        return socket
+
+    def _place(self, address: str) -> tuple[str, str]:
+        host, port = host_and_port(address)
+        if not self._keys and not is_loopback(host):
             raise ValueError(f"{address} is not a loopback address, so it needs the cluster's keys")
-        return f"tcp://{address}"
+        return host, port
 
     def sockets(self) -> list[zmq.Socket[bytes]]:
         """To be polled for input; then call receive()."""
         return [self._receiver, *([self._doorman] if self._doorman else [])]
 
+    # ---- connections -----------------------------------------------------------------------------
+
     def connect(self, replica: int, address: str) -> None:
-        """Set a replica's address. A host name is resolved again at each attempt to connect."""
-        if self._addresses.get(replica) == address:
+        """Set a replica's address. This waits for no name server."""
+        if replica in self._links and self._links[replica].address == address:
             return
-        endpoint = self._endpoint(address)
+        host, port = self._place(address)
         self.forget(replica)
-        for kind in _decode:
-            sender = self._senders[replica, kind] = self._socket(zmq.DEALER)
-            sender.immediate = True                          # queue nothing for a disconnected node
-            sender.sndhwm = FRAMES_WAITING_MAX if kind == CONSENSUS else 2 * PIECES_ASKED
-            sender.reconnect_ivl, sender.reconnect_ivl_max = 50, 1000
-            if self._keys:
-                sender.curve_serverkey = sender.curve_publickey = self._keys.public
-                sender.curve_secretkey = self._keys.secret
-            if kind == CONSENSUS:
-                self._monitors[replica] = sender.get_monitor_socket(
-                    zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED)
-            sender.connect(endpoint)
-        self._addresses[replica] = address
+        link = self._links[replica] = _Link(
+            address, Host(host), Connection(self._control_socket, port), Connection(self._bulk_socket, port))
+        link.tend(self._keys, time.monotonic())
 
     def forget(self, replica: int) -> None:
-        self._addresses.pop(replica, None)
-        if monitor := self._monitors.pop(replica, None):
-            monitor.close()
-        self._there.discard(replica)
-        for kind in _decode:
-            if sender := self._senders.pop((replica, kind), None):
-                sender.disable_monitor()
-                sender.close()
+        if link := self._links.pop(replica, None):
+            link.control.close()
+            link.bulk.close()
 
     def there(self) -> set[int]:
         """The replicas that have been connected without interruption since the last call. Their processes are alive,
-        even if they are silent."""
-        there = set(self._there)
-        for replica, monitor in self._monitors.items():
-            while monitor.poll(0):
-                if recv_monitor_message(monitor)["event"] == zmq.EVENT_DISCONNECTED:
-                    there.discard(replica)
-                    self._there.discard(replica)
-                else:
-                    self._there.add(replica)
-        return there
+        even if they are silent. Call it at each tick: it also looks after names and connections."""
+        now = time.monotonic()
+        self._assembly.expire(now)
+        return {replica for replica, link in self._links.items() if link.tend(self._keys, now)}
+
+    def arriving(self) -> dict[int, int]:
+        """For each replica to which a large frame is on its way: how many of its bytes have arrived."""
+        return {replica: link.arrived_bytes for replica, link in self._links.items() if link.arrived_bytes}
+
+    def use_keys(self, keys: tuple[Keys, ...]) -> None:
+        """Listen with the first, and connect with any. Connections that were made with other keys end."""
+        before, self._keys = self._keys[0], keys
+        if keys[0] == before:
+            return
+        self._receiver.unbind(self._endpoint)
+        self._receiver.curve_secretkey = keys[0].secret
+        deadline = time.monotonic() + REBIND_S
+        while True:
+            try:
+                self._receiver.bind(self._endpoint)
+                return
+            except zmq.ZMQError as error:                    # ZeroMQ's thread has not closed the port yet
+                if error.errno != errno.EADDRINUSE or time.monotonic() > deadline:
+                    raise
+                time.sleep(0.001)
+
+    # ---- sending ---------------------------------------------------------------------------------
 
     def send(self, messages: list[AnyMessage]) -> list[int]:
-        """Send each message to its recipient. Return the replicas that were not reached."""
-        packed: dict[int, list[AnyMessage]] = {}
+        """Send each message to its recipient. Return the replicas for which entries were dropped."""
+        control: dict[int, list[AnyMessage]] = {}
+        entries = []
         for message in messages:
-            packed.setdefault(message.to, []).append(message)
-        return [replica for replica, batch in packed.items() if not self._send(replica, CONSENSUS, encode(batch))]
+            if type(message) is Append:
+                entries.append(message)
+            else:
+                control.setdefault(message.to, []).append(message)
+        for replica, batch in control.items():
+            self._send_control(replica, CONSENSUS, encode(batch))
+        return [message.to for message in entries if not self._send_bulk(message.to, CONSENSUS, encode([message]))]
 
     def send_checkpoint_message(self, message: CheckpointMessage) -> None:
         """The message may be dropped; the receiver of the checkpoint then asks again."""
-        self._send(message.to, CHECKPOINTS, encode([message]))
+        self._send_bulk(message.to, CHECKPOINTS, encode([message]))
 
-    def _send(self, replica: int, kind: bytes, body: bytes) -> bool:
-        sender = self._senders.get((replica, kind))
-        if sender is not None:
-            with suppress(zmq.Again):
-                sender.send(b"%b%b%b" % (self._head, kind, body), zmq.NOBLOCK)
-                return True
-        return False
+    def send_key_message(self, message: KeyMessage) -> None:
+        self._send_control(message.to, KEYS, encode([message]))
 
-    def receive(self) -> Iterator[AnyMessage | CheckpointMessage]:
+    def _send_control(self, replica: int, kind: bytes, body: bytes) -> None:
+        if link := self._links.get(replica):
+            link.control.send(b"%b%b%b" % (self._head, kind, body))
+
+    def _send_bulk(self, replica: int, kind: bytes, body: bytes) -> bool:
+        link = self._links.get(replica)
+        return link is not None and link.send_bulk(self._head, kind, body)
+
+    # ---- receiving -------------------------------------------------------------------------------
+
+    def receive(self) -> Iterator[AnyMessage | CheckpointMessage | KeyMessage]:
         """The received messages, up to FRAMES_A_TURN frames; the rest waits for the next call."""
         if self._doorman:
             self._let_in(self._doorman)
         for _ in range(FRAMES_A_TURN):
             try:
-                frame = self._receiver.recv_multipart(zmq.NOBLOCK)[-1]
+                parts = self._receiver.recv_multipart(zmq.NOBLOCK)
             except zmq.Again:
                 return
             try:
-                decode = _decode.get(frame[HEAD_BYTES:HEAD_BYTES + 1])
-                if decode is None or frame[:HEAD_BYTES] != self._head:
-                    raise msgspec.DecodeError("of another cluster or version")
-                messages = decode(memoryview(frame)[HEAD_BYTES + 1:])
-            except (msgspec.DecodeError, UnicodeDecodeError):
+                messages = self._read(parts[0], parts[-1])
+            except (msgspec.DecodeError, ValueError):
                 self.refused += 1
                 continue
             yield from messages
 
+    def _read(self, connection: bytes, frame: bytes) -> list[Any]:
+        if not frame:
+            self._send_receipt(connection, 0)
+            return []
+        kind, body = frame[HEAD_BYTES:HEAD_BYTES + 1], memoryview(frame)[HEAD_BYTES + 1:]
+        if frame[:HEAD_BYTES] != self._head:
+            raise ValueError("of another cluster or version")
+        if decode := _decode.get(kind):
+            return decode(body)
+        if kind not in _WHOLE_OF:
+            raise ValueError("of an unknown kind")
+        arrived, is_whole = self._assembly.add(connection, body, time.monotonic())
+        self._send_receipt(connection, 0 if is_whole else len(arrived))
+        return _decode[_WHOLE_OF[kind]](arrived) if is_whole else []
+
+    def _send_receipt(self, connection: bytes, arrived_bytes: int) -> None:
+        self._receiver.send_multipart([connection, RECEIPT.pack(arrived_bytes)])     # a ROUTER never waits
+
     def _let_in(self, doorman: zmq.Socket[bytes]) -> None:
         """RFC 27: version, request, domain, address, identity, mechanism, then the key that the client has proved."""
-        assert self._keys is not None
         while doorman.poll(0):
             version, request, _, _, _, mechanism, *credentials = doorman.recv_multipart()
-            is_one = mechanism == b"CURVE" and credentials == [z85.decode(self._keys.public)]
+            is_one = mechanism == b"CURVE" and credentials == [z85.decode(self._keys[0].public)]
             code, text = (b"200", b"OK") if is_one else (b"400", b"not a node of this cluster")
             doorman.send_multipart([version, request, code, text, b"", b""])
 
     def close(self) -> None:
-        for replica in list(self._addresses):
+        for replica in list(self._links):
             self.forget(replica)
         self._context.destroy(linger=0)
-
-
-def _is_loopback(host: str) -> bool:
-    try:
-        return ip_address(host).is_loopback
-    except ValueError:
-        return False

@@ -18,7 +18,7 @@ from phantomdb.core.storage.tree import Edit, LogStart, Tree
 if TYPE_CHECKING:
     from phantomdb.core.storage.store_files import StoreFiles
 
-COMMIT_WAIT_MS = 30_000              # after that, a commit without a majority ends as CommitUnknown
+COMMIT_WAIT_MS = 30_000              # a commit that comes no closer to a majority then ends as CommitUnknown
 
 
 def replicate(store: StoreFiles) -> Replica:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from phantomdb.testing.group import Group
     from phantomdb.testing.machine import Machine
+    from phantomdb.testing.memory_log import Image
 
 
 class Faults:
@@ -20,6 +21,7 @@ class Faults:
         share = random.choice([0.2, 0.6])                    # few kinds at a time reveal bugs that many would hide
         self.kinds = [kind for kind in kinds if random.random() < share] or kinds
         self.pause_s = group.settings.election_min_s * random.choice([0.3, 1.0, 5.0])        # between two, on average
+        self.puts_back = group.copies.random() < 0.25
         self.active = True
 
     def begin(self) -> None:
@@ -30,6 +32,8 @@ class Faults:
             kind = self.world.random.choice(self.kinds)
             self.world.tell(f"fault: {kind.__name__}")
             kind()
+            if self.puts_back:
+                self.put_back()
             self.begin()
 
     def _some_machine(self) -> Machine:
@@ -108,16 +112,45 @@ class Faults:
 
     def lose_disk(self) -> None:
         """Lose a disk for good. A group of three or more survives one such loss at a time."""
-        group = self.group
-        for machine in group.running:
+        if self._survives_a_loss():
+            machine = self._some_machine()
+            if machine.is_up:
+                machine.crash()
+            self.group.lose(machine)
+
+    def _survives_a_loss(self) -> bool:
+        for machine in self.group.running:
             members = machine.raft.members
             sides = [members.voters, members.outgoing] if members.outgoing else [members.voters]
-            if (members.voters and min(map(len, sides)) < 3) or not group.lost.isdisjoint(members.all):
-                return
-        machine = self._some_machine()
-        if machine.is_up:
-            machine.crash()
-        group.lose(machine)
+            if ((members.voters and min(map(len, sides)) < 3) or not self.group.lost.isdisjoint(members.all)
+                    or machine.log.lacks_what_it_had()):
+                return False
+        return True
+
+    def put_back(self) -> None:
+        """Copy a disk now, and put the copy back later."""
+        machine = self.group.copies.choice(self.group.running)
+        self.world.after(self._duration(), self._put_back, machine, machine.log.copy())
+
+    def _put_back(self, machine: Machine, copy: Image) -> None:
+        """A replica cannot know what it has forgotten until it is told. So this happens only where the group promises
+        to survive it: the leader that has the replica's acknowledgements is the first to reach it."""
+        group, leader = self.group, self.group.leader()
+        if not (self.active and machine.is_up and leader and leader.raft.leading and self._survives_a_loss()):
+            return
+        leading = leader.raft.leading
+        peer = leading.peers.get(machine.replica)
+        if peer is None or machine.raft.term != leader.raft.term:
+            return
+        heartbeat = leading.heartbeat(peer, leading.rounds.newest)
+        if heartbeat.match <= copy.sections[-1].last:
+            return
+        self.world.tell(f"replica {machine.replica} is put back to entry {copy.sections[-1].last}")
+        machine.crash()
+        machine.log.put_back(copy)
+        machine.start(group.settings)
+        machine.raft.step(heartbeat, machine.now())
+        machine.log.end_sync(machine.log.begin_sync())
 
     # ---- upkeep that may come at any time --------------------------------------------------------
 

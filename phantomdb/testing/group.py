@@ -21,6 +21,7 @@ class Group:
         self.invariants = Invariants()
         random = self.world.random
         self.doubts = Random(-1 - seed)                      # a separate generator for failure detection
+        self.copies = Random(f"copies {seed}")               # and one for disks that are put back
         self.fetch_retry_s = random.choice([0.1, 1.0])
         self.piece_bytes = random.choice([16, 256, 1 << 20])
         election_s = random.choice([0.1, 0.2, 0.6])          # the shorter, the more happens in a second

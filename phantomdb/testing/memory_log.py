@@ -24,7 +24,7 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list[Entry]).decode
 
 
-class _Image:
+class Image:
     """The log's contents. The live image and the disk image go through the same changes, at different times."""
 
     def __init__(self, section: Section, checkpoint: bytes) -> None:
@@ -73,7 +73,7 @@ class MemoryLog:
 
     def __init__(self, members: Members | None = None, clock: Callable[[], int] = int) -> None:
         section = Section(0, 0, members or Members(), 0)
-        self._live, self._disk = _Image(section, b""), _Image(section, b"")
+        self._live, self._disk = Image(section, b""), Image(section, b"")
         self._pending: list[tuple[str, tuple[Any, ...]]] = []
         self._leads = False
         self.clock = clock
@@ -210,6 +210,19 @@ class MemoryLog:
                 getattr(self._disk, method)(*arguments)
             del self._pending[:count]
             self.synced = written
+
+    def copy(self) -> Image:
+        """What a snapshot of the disk holds now."""
+        return deepcopy(self._disk)
+
+    def put_back(self, copy: Image) -> None:
+        """After a crash: the disk is as it was when the copy was made."""
+        self._disk, self._live = deepcopy(copy), deepcopy(copy)
+
+    def lacks_what_it_had(self) -> bool:
+        """Whether the disk was put back, and has not caught up since."""
+        newest = self._disk.sections[-1]
+        return (newest.term, newest.last) < self._disk.state.vote_floor
 
     def crash(self, random: Random) -> None:
         """Keep a random prefix of the unsynced changes, and perhaps one later state."""

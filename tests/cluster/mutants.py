@@ -35,7 +35,7 @@ class Mutant(NamedTuple):
 MUTANTS = {
     "votes twice in a term": Mutant(
         Raft, "_answer_vote_request", "self.vote in (0, candidate)", "True", "voted for|election safety", 43),
-    "votes for a shorter log": Mutant(Raft, "_is_up_to_date", "return", "return True or", "leader completeness", 38),
+    "votes for a shorter log": Mutant(Raft, "_is_up_to_date", "return", "return True or", "leader completeness", 46),
     "acknowledges before the sync": Mutant(
         Raft, "_append_entries", "self.term, last), promise=True)", "self.term, last))",
         "leader completeness|this log ends|has not recovered", 250),
@@ -48,11 +48,11 @@ MUTANTS = {
     "takes entries behind a gap": Mutant(
         Raft, "_append_entries", "not index.has(after, message.after_term)", "False", "log matching|this log ends", 76),
     "takes commits back": Mutant(
-        RaftState, "commit", "if index > self.committed", "if index != self.committed", "went back", 51),
+        RaftState, "commit", "if index > self.committed", "if index != self.committed", "went back", 57),
     "reads without asking a majority": Mutant(
         Rounds, "read", "0 if leased else self.newest + 1", "0", "not linearizable", 6),
     "reads before its first entry is committed": Mutant(
-        Leader, "_answer_reads", "raft.committed < self.first", "False", "not linearizable", 14),
+        Leader, "_answer_reads", "raft.committed < self.first", "False", "not linearizable", 26),
     "followers keep no leader lease": Mutant(
         Raft, "_answer_vote_request", "now < self._heard + self.settings.election_min_s", "False", "lease", 326),
     "leases last too long": Mutant(Rounds, "answer", "sent + self._lease_s", "sent + 3 * self._lease_s", "lease", 57),
@@ -63,6 +63,11 @@ MUTANTS = {
     "changes members before the last change is committed": Mutant(
         Leader, "change", "members.outgoing or self.raft.committed < max(self.term_index.newest.index, self.first)",
         "False", "before the last one", 43),
+    "a replica that was put back votes by what is left": Mutant(
+        Raft, "_answer_heartbeat", "max(self.vote_floor, (self.term, message.last))", "(0, 0)",
+        "leader completeness|this log ends|which is committed", 32),
+    "a leader believes in what a replica has lost": Mutant(
+        Leader, "went_back", "number > peer.reset_round", "False", "has not recovered|without end", 4),
     "a removed leader goes on": Mutant(
         Leader, "turn", "raft.replica not in raft.members.voters", "False", "has not recovered", 43),
 }

@@ -35,8 +35,7 @@ def test_mistakes_are_found(name: str) -> None:
 
 
 def test_replicas_that_apply_different_entries_are_found() -> None:
-    hasty = Mutant(Raft, "_append_entries", "self.commit(min(message.committed, self._shared))", "self.commit(last)",
-                   "")
+    hasty = Mutant(Raft, "_append_entries", "self._learn_commit(message.committed)", "self.commit(last)", "")
     with hasty.patch(), mock.patch.object(Invariants, "_check_leader"):
         complaint("state machine safety", 11)
 

@@ -126,3 +126,19 @@ def test_names_of_files_are_never_paths(name: str) -> None:
     members = Section(1, 1, Members((1,), newest_id=1), 9)
     with pytest.raises(msgspec.ValidationError):
         checkpoints.decode(checkpoints.encode(Description(1, 2, Checkpoint("k", members, (File(name, 1),)))))
+
+
+@pytest.mark.parametrize("piece_s", [0.1, 1.5, 6.0])
+def test_a_slow_link_carries_few_pieces_twice(piece_s: float) -> None:
+    """Each piece takes so long, one after the other."""
+    source, target = Source(a=b"x" * 50 * 400), Target()
+    fetch = Fetch(1, 2, target, piece_bytes=50)
+    now, carried, waiting = 0.0, 0, fetch.step(answer(fetch.tick(0.0)[0], source), 0.0)
+    while not fetch.is_done:
+        for _ in range(round(piece_s * 10)):
+            now += 0.1
+            waiting += fetch.tick(now)
+        waiting += fetch.step(answer(waiting.pop(0), source), now)
+        carried += 1
+        assert carried < 450
+    assert target.files == source.files

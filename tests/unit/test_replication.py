@@ -18,7 +18,7 @@ import phantomdb
 from phantomdb.cluster.log import LogFull, Section, State
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.core.errors import CommitUnknown, InvalidArgument, NotLeader
+from phantomdb.core.errors import CommitUnknown, InvalidArgument, LimitExceeded, NotLeader
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 
 
@@ -95,6 +95,36 @@ def test_nobody_waits_for_ever_for_a_majority(monkeypatch: pytest.MonkeyPatch) -
     node.settle()
     with pytest.raises(CommitUnknown):
         write.result(0)
+    node.close()
+
+
+def test_a_commit_that_makes_progress_waits_on(monkeypatch: pytest.MonkeyPatch) -> None:
+    """With a thread and without. An attempt may fail: then the machine itself was held up for the whole timeout."""
+    monkeypatch.setattr("phantomdb.core.storage.replication.COMMIT_WAIT_MS", 300)
+    for _ in range(5):
+        node = Node()
+        node.lead(1)
+        writes = [node.put(b"a", b"1"), node.ask(b"b", b"2")]
+        for _ in range(70):
+            time.sleep(0.01)
+            node.log.replica.prolong()
+            node.log.replica.expire()
+        node.commit()
+        node.settle()
+        errors = [write.exception(60) for write in writes]
+        node.close()
+        if errors == [None, None]:
+            return
+    pytest.fail(f"they ended with {errors}")
+
+
+def test_large_values_count_for_the_limit_of_a_commit() -> None:
+    node = Node()
+    node.lead(1)
+    last, value = node.log.last, bytes(65 << 20)
+    with pytest.raises(LimitExceeded, match="256 MiB"):
+        node.db.kv.write([(b"%d" % number, value) for number in range(4)])
+    assert node.log.last == last
     node.close()
 
 

@@ -50,6 +50,7 @@ DURABILITIES = {"none": DURABILITY_NONE, "interval": DURABILITY_INTERVAL, "commi
 
 cdef enum:
     DELAY_GRAIN_NS = 1000000         # back-pressure sleeps in steps of a millisecond, not for each put
+    ENTRY_BYTES_MAX = 268435456      # of a replicated commit: a node handles it in one step, and is silent meanwhile
 
 
 cdef void _free_view(void *view) noexcept nogil:
@@ -241,6 +242,7 @@ cdef class Engine:
         cdef const char *end = payload + size
         cdef Operation operation
         cdef uint32_t i
+        cdef uint64_t entry_bytes = size
         cdef int status
         for i in range(self.partition_count):
             needed[i] = 0
@@ -248,9 +250,14 @@ cdef class Engine:
             p = operation_get(p, end, &operation)
             if p == NULL:
                 return fail(INVALID, "malformed batch", NULL, <uint64_t> NO_OFFSET)
+            if operation.kind == KIND_POINTER:
+                entry_bytes += (<const ValuePointer *> operation.value).value_size
             if operation.kind != KIND_RANGE_DELETE:
                 needed[self.partition_of(operation.slot)] += memtable_entry_bytes(operation.key_size,
                                                                                  operation.value_size)
+        if self.quorum != NULL and entry_bytes > ENTRY_BYTES_MAX:
+            return fail(TOO_LARGE, "a commit in a cluster has at most 256 MiB, large values included; commit in "
+                        "smaller parts", NULL, <uint64_t> NO_OFFSET)
         for i in range(self.partition_count):
             if self.log != NULL and needed[i] > self.memtable_bytes * 5 // 2:     # 5/8 of all memtables
                 return fail(TOO_LARGE, "the transaction does not fit the memtables; commit in smaller parts or open "

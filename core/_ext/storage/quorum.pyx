@@ -4,7 +4,7 @@
     consensus   sends the entry  | others answer ........| settle |
 
 Each commit waits on its own condition, so that only the settled ones wake. Waiters are listed in index order, in which
-most of them also arrive.
+most of them also arrive. A commit that is settled as OPEN goes on waiting, and its timeout begins anew.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stdlib cimport calloc, free
@@ -58,7 +58,7 @@ cdef void _leave(Quorum *quorum, Waiter *waiter) noexcept nogil:
 
 
 cdef int quorum_wait(Quorum *quorum, Log *log, uint64_t index, uint64_t end_lsn) noexcept nogil:
-    cdef uint64_t now, deadline = monotonic_ns() + quorum.timeout_ms * 1000000
+    cdef uint64_t deadline
     cdef uint64_t one = 1
     cdef Waiter waiter
     condition_init(&waiter.changed)
@@ -72,11 +72,10 @@ cdef int quorum_wait(Quorum *quorum, Log *log, uint64_t index, uint64_t end_lsn)
     log_wait_durable(log, end_lsn)   # a failure decides nothing: other nodes may have it on disk
     mutex_lock(&quorum.mutex)
     while waiter.outcome == OPEN:
-        now = monotonic_ns()
-        if now >= deadline:
+        deadline = monotonic_ns() + quorum.timeout_ms * 1000000
+        condition_wait_ms(&waiter.changed, &quorum.mutex, quorum.timeout_ms + 1)
+        if waiter.outcome == OPEN and monotonic_ns() >= deadline:
             waiter.outcome = COMMIT_UNKNOWN
-        else:
-            condition_wait_ms(&waiter.changed, &quorum.mutex, (deadline - now) // 1000000 + 1)
     _leave(quorum, &waiter)
     mutex_unlock(&quorum.mutex)
     condition_destroy(&waiter.changed)

@@ -51,6 +51,7 @@ class Replica:
     def expect(self, begun: Iterable[tuple[tuple[int, int], Any]]) -> None:
         """Registers ((index, end), token) for commits that TransactionCore.begin_commit() has begun, in index order and
         from one thread. settled() returns each token once its commit has an outcome."""
+    def prolong(self) -> None: ...
     def expire(self) -> None:
         """Reports an unknown outcome for the commits that have waited too long for a majority, and for all of them soon
         after a step-down: only the next leader knows what became of them. Call it periodically."""

@@ -27,7 +27,7 @@ from .log cimport log_current_segment, log_durable_lsn, log_end_lsn, log_oldest_
 from .log_reader cimport LogCursor, log_cursor_close
 from .platform cimport (add_u32, condition_broadcast, condition_wait_ms, full_fence, get_u64, load_u32, load_u64,
                         monotonic_ns, mutex_lock, mutex_unlock, sleep_us, store_u32, store_u64, sub_u32)
-from .quorum cimport quorum_new, quorum_settle
+from .quorum cimport OPEN, quorum_new, quorum_settle
 from .replica_log cimport (replica_append, replica_append_mark, replica_check, replica_cut, replica_enter,
                            replica_find, replica_is_behind, replica_last, replica_next, replica_reserve)
 from .status cimport BUSY, CLOSED, COMMIT_UNKNOWN, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail, raise_status
@@ -93,6 +93,7 @@ cdef class Replica:
     # Commits without a waiting thread. Guarded by the GIL.
     cdef object expected             # (index, deadline, the caller's token), ascending
     cdef list outcomes               # (the caller's token, error or None) for settled()
+    cdef uint64_t prolonged_until    # none of them times out before
     cdef int answer_fd
     cdef object answer_few
 
@@ -309,8 +310,15 @@ cdef class Replica:
             with nogil:
                 quorum_settle(self.engine.quorum, 0, ALL, COMMIT_UNKNOWN)
             self.settle(0, ALL, COMMIT_UNKNOWN)
-        elif self.expected and self.expected[0][1] < monotonic_ns():
+        elif self.expected and max(self.expected[0][1], self.prolonged_until) < monotonic_ns():
             self.settle(0, self.expected[0][0], COMMIT_UNKNOWN)
+
+    def prolong(self):
+        """Restarts the timeout of all commits that wait for a majority, with a thread or without."""
+        cdef Engine engine = self.engine
+        self.prolonged_until = monotonic_ns() + engine.quorum.timeout_ms * 1000000
+        with nogil:
+            quorum_settle(engine.quorum, 0, ALL, OPEN)
 
     def settled(self):
         """(token from expect(), None or the commit's error) for each new outcome."""

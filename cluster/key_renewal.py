@@ -1,0 +1,74 @@
+"""Renews the keys between nodes while they run; keys.py has the stages.
+
+Whoever leads carries a renewal on: it sends its keys to each member until that one reports the same, and begins the
+next stage when all have. A node stores keys before it uses or reports them. So any node may die at any point, and one
+that is down only delays the renewal until it is back or removed.
+"""
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+
+from phantomdb.cluster.keys import KeyMessage, KeySet, Stage
+from phantomdb.cluster.raft import Raft
+
+REPEAT_S = 0.25
+logger = logging.getLogger("phantomdb.cluster")
+
+
+class KeyRenewal:
+    """For the node's loop alone. `adopt` stores keys durably and puts them to use, or raises OSError."""
+
+    def __init__(self, raft: Raft, keys: KeySet, adopt: Callable[[KeySet], None],
+                 send: Callable[[KeyMessage], None]) -> None:
+        self._raft, self.keys, self._adopt, self._send = raft, keys, adopt, send
+        self._reports: dict[int, KeySet] = {}
+        self._due = float("-inf")
+
+    def begin(self) -> int:
+        """Begin a renewal unless one is under way, and return its generation. Raises OSError."""
+        if self.keys.stage is Stage.DONE:
+            self._take(self.keys.next())
+        return self.keys.generation
+
+    def waiting_for(self) -> list[int]:
+        """On the leader: the members that have not reached its stage."""
+        return [replica for replica in self._raft.members.all
+                if replica != self._raft.replica and self._reports.get(replica) != self.keys]
+
+    def tick(self, now: float) -> None:
+        if not self.keys.generation or now < self._due:
+            return
+        self._due = now + REPEAT_S
+        if self._raft.leading:
+            if self.keys.stage is not Stage.DONE and not self.waiting_for():
+                self._try(self.keys.next())
+            for replica in self.waiting_for():
+                self._tell(replica)
+        elif self.keys.stage is not Stage.DONE and self._raft.leader:
+            self._tell(self._raft.leader)                    # a new leader may not know of the renewal
+
+    def step(self, message: KeyMessage) -> None:
+        raft = self._raft
+        if message.to != raft.replica or raft.has_removed(message.sender):
+            return
+        self._reports[message.sender] = message.keys
+        if message.keys.rank > self.keys.rank:
+            self._try(message.keys)
+        if message.sender == raft.leader:
+            self._tell(message.sender)
+
+    def _tell(self, replica: int) -> None:
+        self._send(KeyMessage(self._raft.replica, replica, self.keys))
+
+    def _try(self, keys: KeySet) -> None:
+        try:
+            self._take(keys)
+        except OSError as error:                             # the leader asks again
+            logger.warning("keys between nodes", extra={"facts": {"node": self._raft.replica, "error": str(error)}})
+
+    def _take(self, keys: KeySet) -> None:
+        self._adopt(keys)
+        self.keys = keys
+        logger.info("keys between nodes", extra={"facts": {
+            "node": self._raft.replica, "generation": keys.generation, "stage": keys.stage.name.lower()}})
