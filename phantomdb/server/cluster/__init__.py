@@ -6,6 +6,7 @@
     member.py        its consensus, who may read and write here, and the questions of nodes and administrators
     membership.py    which nodes vote, and who leaves
     gossip.py        addresses and conditions (condition.py), which the nodes tell each other
+    options.py       the options that belong to the data, the same on all nodes
     status.py        the cluster as one node sees it; figures.py and operations.py show that over HTTP
     relay.py         forwards HTTP to the leader
 """

@@ -237,6 +237,7 @@ class Home(ServedDatabase):
         from phantomdb.cluster.identity import Identity, new_keys
         from phantomdb.cluster.node import begin_group
         from phantomdb.cluster.store_log import StoreLog
+        self.database.store.share_options({})
         self.reopen(lambda: None)
         begin_group(StoreLog(self.database.store), 1)
         keys = None if is_near(self._addresses.peer) else new_keys()

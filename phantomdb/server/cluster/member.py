@@ -8,7 +8,7 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from hmac import compare_digest
@@ -35,10 +35,12 @@ from phantomdb.protocol.sockets import shown
 from phantomdb.server.cluster import membership, status
 from phantomdb.server.cluster.digest import digest
 from phantomdb.server.cluster.gossip import Gossip
+from phantomdb.server.cluster.options import SharedOptions
 from phantomdb.server.keys import FILE_NAME
 from phantomdb.server.node.gate import SECRET_FILE
 
 if TYPE_CHECKING:
+    from phantomdb.core.options import StoredValue
     from phantomdb.protocol.servers import Target
     from phantomdb.server.cluster.served import ServedDatabase
 
@@ -52,7 +54,7 @@ CHANGE_S = 8.0                           # for a change of members or leader; th
 HAND_OVERS = 3                           # attempts; commits wait during each
 GOODBYE_S = 1.0                          # for the hand-over when a server stops
 # The questions for which a node needs no key, since it knows the cluster's name.
-OF_NODES = frozenset(("places",))
+OF_NODES = frozenset(("options", "places"))
 log = logging.getLogger("phantomdb.server")
 
 
@@ -73,6 +75,7 @@ class Member:
         self.node = Node(self.replica, store_log, transport, self._replace)
         self._addresses_changed = threading.Event()
         self.gossip = Gossip(served, identity, self.node, self._addresses_changed.set)
+        self._options = SharedOptions(served, self._tell_options)
         self._is_ending = threading.Event()
         self._fresh_at = float("-inf")                       # all commits before this time are readable here
         self._had_leader_at = time.monotonic()
@@ -92,6 +95,7 @@ class Member:
         self.node.start()
         self._connect()
         self._thread.start()
+        self._options.start(self._is_ending)
 
     def close(self) -> None:
         self._is_ending.set()
@@ -269,7 +273,7 @@ class Member:
         questions: dict[str, Callable[..., Any]] = {
             "invite": self._invite, "join": self._join, "places": self._locations, "status": self._status,
             "remove": self._take_out, "transfer": self._hand_over, "finalize": self._finalize,
-            "moment": self._moment, "digest": self._digest}
+            "options": self._change_options, "moment": self._moment, "digest": self._digest}
         if what not in questions:
             raise InvalidArgument(f"nodes have no request {what!r}")
         return questions[what](*arguments)
@@ -277,6 +281,19 @@ class Member:
     def _lead(self) -> None:
         if self.node.raft.leading is None:
             raise self.elsewhere()
+
+    def _tell_options(self, named: Mapping[str, StoredValue]) -> None:
+        if self.leads:
+            self._change_options(self.identity.cluster, named)
+        elif address := self.gossip.others().get(self.node.raft.leader):
+            self.gossip.ask(address, "options", named)
+        else:
+            raise self.elsewhere()
+
+    def _change_options(self, cluster: str, named: Mapping[str, StoredValue]) -> None:
+        self._require_cluster(cluster)
+        self.require()
+        self._options.change(named)
 
     def _invite(self) -> dict[str, Any]:
         self._lead()

@@ -38,7 +38,7 @@ class ServedDatabase:
     database: Database
 
     def __init__(self, directory: Path, options: Options, secrets: Path) -> None:
-        self.directory, self._options, self.secrets = str(directory), options, secrets
+        self.directory, self.options, self.secrets = str(directory), options, secrets
         self._changed = threading.Condition()
         self._is_served = self._is_moving = False            # the condition guards these and `_stop`
         self._stop: Callable[[], object] | None = None
@@ -47,7 +47,7 @@ class ServedDatabase:
 
     def _open_as_node(self) -> None:
         with advice_for_damage():
-            self.database = Database(self.directory, replace(self._options, replicated=True, durability="commit"))
+            self.database = Database(self.directory, replace(self.options, replicated=True, durability="commit"))
 
     # ---------------------------------------------------------------- for the main thread
 
