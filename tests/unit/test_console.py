@@ -209,6 +209,20 @@ def test_dates_of_documents_are_written_as_in_mongodbs_shell(browser: Browser) -
 
 @pytest.mark.long
 @pytest.mark.sample
+def test_other_words_of_mongodbs_shell(browser: Browser) -> None:
+    ready(browser)
+    given = ['db.getCollection("a b").find({n: NumberInt(2)}).limit(1).count()', "db.a.b.find({n: MinKey}).pretty()",
+             'c.count({n: Long(9007199254740993), at: ISODate("2020-01-01 01:02")})']
+    found = browser.run("return import('/console/documents.js').then(({readQuery}) => arguments[0].map(readQuery).map("
+                        "({collection, method, body}) => [collection, method, body]))", given)
+    assert found == [["a b", "count_documents", {"filter": {"n": {"$numberInt": "2"}}}],
+                     ["a.b", "find", {"filter": {"n": {"$minKey": 1}}}],
+                     ["c", "count_documents", {"filter": {"n": {"$numberLong": "9007199254740993"},
+                                                          "at": {"$date": "2020-01-01T01:02:00.000Z"}}}]]
+
+
+@pytest.mark.long
+@pytest.mark.sample
 def test_a_document_that_somebody_else_has_changed(browser: Browser, client: Client) -> None:
     """Both versions are there to see, and the next try is for the new one."""
     def put(**more: object) -> None:

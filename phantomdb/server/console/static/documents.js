@@ -23,7 +23,12 @@ const READING = ["find", "find_one", "distinct", "count_documents", "estimated_d
 /** Whether a query changes nothing. */
 export const isReading = ({method, body}) => READING.includes(method)
     || method === "aggregate" && !/"\$(out|merge)"/.test(JSON.stringify(body))
-const FOLLOWING = ["sort", "skip", "limit", "hint"]
+const ALIASES = {count: "count_documents", get_indexes: "list_indexes"}
+const FOLLOWING = ["sort", "skip", "limit", "hint", "projection", "collation"]
+const WITHOUT_EFFECT = ["pretty", "to_array", "batch_size", "allow_disk_use", "comment"]
+// What a count behind find() keeps of it. As in MongoDB's shell, count() ignores skip and limit.
+const COUNTED = ["filter", "hint", "collation"]
+const COUNTS = {count: COUNTED, size: [...COUNTED, "skip", "limit"], itcount: [...COUNTED, "skip", "limit"]}
 
 export class Misread extends Error {
     constructor(message, node) {
@@ -48,7 +53,7 @@ export function readQuery(text) {
     // The chain from its end to its beginning: .limit(10), .sort(...), .find(...), cities
     const calls = []
     let node = statements[0].firstChild
-    while (node.name === "CallExpression") {
+    while (node.name === "CallExpression" && !isGetCollection(node, read)) {
         const member = node.firstChild
         if (member.name !== "MemberExpression") throw new Misread("A collection and a dot belong before this.", node)
         calls.unshift({name: snake(read(member.lastChild)), at: member.lastChild,
@@ -58,7 +63,8 @@ export function readQuery(text) {
     const collection = nameOf(node, read)
     const [first, ...following] = calls
     if (!first) throw new Misread(`Say what to do with it, as in: ${collection}.find({})`, node)
-    const names = ARGUMENTS[first.name]
+    let method = ALIASES[first.name] ?? first.name
+    const names = ARGUMENTS[method]
     if (!names) throw new Misread(`There is no ${first.name}. There are: ${METHODS.join(", ")}.`, first.at)
 
     const body = {}
@@ -67,10 +73,13 @@ export function readQuery(text) {
         else for (const [option, chosen] of Object.entries(argument)) body[snake(option)] = chosen
     })
     for (const call of following) {
-        if (!FOLLOWING.includes(call.name)) throw new Misread(`${call.name} cannot follow here.`, call.at)
-        body[call.name] = call.values[0]
+        if (method === "find" && Object.hasOwn(COUNTS, call.name)) {
+            for (const name of Object.keys(body)) if (!COUNTS[call.name].includes(name)) delete body[name]
+            method = "count_documents"
+        } else if (FOLLOWING.includes(call.name)) body[call.name] = call.values[0]
+        else if (!WITHOUT_EFFECT.includes(call.name)) throw new Misread(`${call.name} cannot follow here.`, call.at)
     }
-    const method = first.name
+    if (method === "count_documents") body.filter ??= {}
     return {collection, method, body, path: `/collections/${encodeURIComponent(collection)}/${method}`}
 }
 
@@ -83,22 +92,36 @@ function children(node) {
     return nodes
 }
 
-/** cities, db.cities, db["my cities"] */
+const isGetCollection = (call, read) => /^db\s*\.\s*get(C|_c)ollection$/.test(read(call.firstChild))
+
+/** cities, db.cities, db["my cities"], db.getCollection("my cities"), db.fs.files */
 function nameOf(node, read) {
     if (node.name === "VariableName") return read(node)
-    if (node.name === "MemberExpression" && read(node.firstChild) === "db") {
-        const last = children(node).at(-1)
-        return last.name === "String" ? string(read(last)) : read(last)
+    const last = children(node.name === "CallExpression" ? node.getChild("ArgList") : node).at(-1)
+    if (node.name === "CallExpression" && last?.name === "String") return string(read(last))
+    if (node.name === "MemberExpression") {
+        const name = last.name === "String" ? string(read(last)) : read(last)
+        return read(node.firstChild) === "db" ? name : `${nameOf(node.firstChild, read)}.${name}`
     }
     throw new Misread("A query begins with the name of a collection.", node)
 }
 
 const MOMENTS = ["ISODate", "Date"]
-const WRAPPED = {ObjectId: "$oid", UUID: "$uuid", Decimal128: "$numberDecimal",
-    NumberDecimal: "$numberDecimal", NumberLong: "$numberLong"}
+const WRAPPED = {ObjectId: "$oid", UUID: "$uuid", Decimal128: "$numberDecimal", NumberDecimal: "$numberDecimal",
+    NumberLong: "$numberLong", Long: "$numberLong", NumberInt: "$numberInt", Int32: "$numberInt",
+    Double: "$numberDouble"}
+const MADE = {
+    MinKey: () => ({$minKey: 1}), MaxKey: () => ({$maxKey: 1}),
+    Timestamp: (t = 0, i = 0) => ({$timestamp: typeof t === "object" ? t : {t, i}}),
+    BinData: (kind, base64) => ({$binary: {base64, subType: Number(kind).toString(16).padStart(2, "0")}}),
+    RegExp: (pattern, options = "") => ({$regularExpression: {pattern, options}}),
+}
+const NAMED = {Infinity: {$numberDouble: "Infinity"}, "-Infinity": {$numberDouble: "-Infinity"},
+    NaN: {$numberDouble: "NaN"}, MinKey: MADE.MinKey(), MaxKey: MADE.MaxKey()}
 
 function value(node, read) {
     const text = read(node)
+    if (Object.hasOwn(NAMED, text)) return NAMED[text]
     switch (node.name) {
     case "Number": return numeral(text)
     case "String": return string(text)
@@ -120,9 +143,11 @@ function value(node, read) {
     case "NewExpression": case "CallExpression": {
         const [name, parameters] = [node.getChild("VariableName"), children(node.getChild("ArgList"))]
         if (name && parameters.length < 2 && MOMENTS.includes(read(name))) return moment(parameters[0], node, read)
-        if (name && parameters.length === 1 && WRAPPED[read(name)]) {
-            return {[WRAPPED[read(name)]]: value(parameters[0], read)}
+        const values = parameters.map(parameter => value(parameter, read))
+        if (name && values.length === 1 && Object.hasOwn(WRAPPED, read(name))) {
+            return {[WRAPPED[read(name)]]: typeof values[0] === "string" ? values[0] : read(parameters[0])}
         }
+        if (name && Object.hasOwn(MADE, read(name))) return MADE[read(name)](...values)
     }
     }
     throw new Misread("Only values can stand here: text, numbers, objects, arrays, ObjectId(...), ISODate(...).", node)
@@ -131,7 +156,8 @@ function value(node, read) {
 /** As in MongoDB's shell: without a zone it is UTC, and without an argument it is now. */
 function moment(argument, node, read) {
     const written = argument && value(argument, read)
-    const text = typeof written === "string" && /T[\d:.]+$/.test(written) ? `${written}Z` : written
+    const text = typeof written === "string" && /^[\d-]{10}[T ][\d:.]+$/.test(written)
+        ? `${written.replace(" ", "T")}Z` : written
     const date = text === undefined ? new Date() : new Date(typeof text === "string" ? text : Number(text))
     if (Number.isNaN(date.getTime())) {
         throw new Misread("This is not a date. Write one as in ISODate(\"2020-12-31\").", node)
