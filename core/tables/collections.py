@@ -21,6 +21,7 @@ from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.query.errors import CheckViolation
+from phantomdb.core.query.values.dynamic_types import is_small_long
 from phantomdb.core.values import JSON_NULL, Kind
 
 _KEYS = KeyCodec([(int(Kind.ANY), False, False)])
@@ -35,9 +36,9 @@ def new_object_id() -> Any:
 
 
 def is_exact_in_keys(identity: object) -> bool:
-    """Whether a key returns exactly the same value. It does not for numbers with a fraction, which equal numbers of
-    other types, nor for values that contain others."""
-    return not isinstance(identity, (float, Decimal, dict, list))
+    """Whether a key returns exactly the same value. It does not for longs and numbers with a fraction, which equal
+    numbers of other types, nor for values that contain others."""
+    return not isinstance(identity, (float, Decimal, dict, list)) and not is_small_long(identity)
 
 
 def validator_document(text: str) -> dict[str, Any]:

@@ -8,13 +8,14 @@ import heapq
 import itertools
 import math
 from collections.abc import Callable, Mapping
+from decimal import Decimal
 from typing import Any, Protocol
 
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.expression_base import fail, is_null
 from phantomdb.frontends.document.expressions_arrays import percentiles
-from phantomdb.frontends.document.expressions_numbers import add_numbers, combine
-from phantomdb.frontends.document.values import MISSING, Document, order_key
+from phantomdb.frontends.document.expressions_numbers import combine, result
+from phantomdb.frontends.document.values import DECIMAL_CONTEXT, MISSING, Document, order_key
 
 
 class State(Protocol):
@@ -25,34 +26,42 @@ class State(Protocol):
 
 
 class Sum:
+    """Adds ints, doubles and decimals each on their own, as MongoDB does, so that the order matters little."""
+
     def __init__(self) -> None:
-        self.total: Any = 0
+        self.whole, self.has_long, self.count = 0, False, 0
+        self.real: float | None = None
+        self.error = 0.0                                     # what rounding has taken from `real` (Neumaier)
+        self.decimal: Decimal | None = None
 
     def add(self, value: Any) -> None:
-        if type(value) is int and type(self.total) is int:
-            total = self.total + value
-            self.total = total if -1 << 63 <= total < 1 << 63 else float(total)
-        elif values.is_number(value):
-            self.total = add_numbers(self.total, value)
+        if type(value) is int and -1 << 31 <= value < 1 << 31:
+            self.whole += value
+        elif isinstance(value, float):
+            before = self.real or 0.0
+            self.real = total = before + value
+            self.error += (before - total) + value if abs(before) >= abs(value) else (value - total) + before
+        elif not values.is_number(value):
+            return
+        elif isinstance(value, int):
+            self.whole += value
+            self.has_long = True
+        else:
+            self.decimal = DECIMAL_CONTEXT.add(0 if self.decimal is None else self.decimal, values.to_decimal(value))
+        self.count += 1
 
     def result(self) -> Any:
-        return self.total
+        total: int | float = self.whole
+        if self.real is not None:
+            total = math.fsum((self.whole, self.real, self.error)) if math.isfinite(self.real) else self.real
+        if self.decimal is not None:
+            return result(DECIMAL_CONTEXT.add(self.decimal, DECIMAL_CONTEXT.create_decimal(Decimal(total))))
+        return values.long(total) if self.has_long and isinstance(total := result(total), int) else result(total)
 
 
 class Average(Sum):
-    def __init__(self) -> None:
-        super().__init__()
-        self.count = 0
-
-    def add(self, value: Any) -> None:
-        if values.is_number(value):
-            self.count += 1
-            super().add(value)
-
     def result(self) -> Any:
-        if self.count == 0:
-            return None
-        return combine(lambda a, b: a / b, self.total, self.count)
+        return None if self.count == 0 else combine(lambda a, b: a / b, super().result(), self.count)
 
 
 class Extreme:

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import itertools
 import re
+import unicodedata
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cache
 from typing import TYPE_CHECKING, Any
@@ -34,6 +35,9 @@ BATCH = 1000                             # documents whose texts get their keys 
 _OPTIONS = {"caseLevel": (False,), "caseFirst": ("off",), "alternate": ("non-ignorable",), "backwards": (False,),
             "normalization": (False,), "maxVariable": ("punct", "space")}
 _NO_LANGUAGES = {"icu_noaccent", "nfc", "noaccent", "nocase"}            # collations of DuckDB alone
+_ALIASES = {"zh_Hant": "zh_TW", "sr_Latn": "hr", "bs_Cyrl": "sr"}        # DuckDB has the same order by that name
+# German telephone books sort an umlaut as its two letters, with an accent that decides ties.
+_PHONEBOOK = str.maketrans({umlaut: f"{letter}e\u0308" for umlaut, letter in zip("äöüÄÖÜ", "aouAOU", strict=True)})
 _LEVEL_END = b"\1"
 _DIGITS = re.compile(r"0*(\d+)")
 _PATTERNS = {"$regex", "$options"}
@@ -60,6 +64,11 @@ class Collation:
                 raise BadValue(f"collation has no option {name!r}")
             if value not in _OPTIONS[name]:
                 raise CommandNotSupported(f"collation: {name}={value!r} is not supported")
+        self._locale, _, variant = self._locale.partition("@collation=")
+        self._is_phonebook = variant == "phonebook" and self._locale == "de"
+        if variant and not self._is_phonebook:
+            raise CommandNotSupported(f"collation: the variant {variant!r} of {self._locale!r} is not supported")
+        self._locale = _ALIASES.get(self._locale, self._locale)
         self._keys: dict[str, str] = {}
 
     def _learn(self, texts: Iterable[str]) -> None:
@@ -70,6 +79,8 @@ class Collation:
             return
         shown = [_DIGITS.sub(lambda digits: f"{len(digits[1]):04}{digits[1]}", text) for text in new] if (
             self._has_numbers) else new
+        if self._is_phonebook:
+            shown = [unicodedata.normalize("NFC", text).translate(_PHONEBOOK) for text in shown]
         with _connection().cursor() as cursor:
             keys = cursor.execute("SELECT icu_sort_key(unnest(?::VARCHAR[]), ?)", [shown, self._locale]).fetchall()
         for text, (key,) in zip(new, keys, strict=True):

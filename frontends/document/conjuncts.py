@@ -145,11 +145,10 @@ class FilterTerms:
                 elif all(starts := [self._starts(path, item, "") for item in patterns]):
                     self._add_choice([*([[Conjunct(path, "in", plain)]] if plain else []),
                                       *itertools.chain.from_iterable(starts)])
-            if len(value) == 1 and not is_regex(value[0]):
+            if value and not patterns and all(values.equal(value[0], item) for item in plain[1:]):
                 self.equalities.append((path, value[0]))
         elif operator == "$all":
-            if len(value) == 1 and not has_operators(value[0]) and not is_regex(value[0]):
-                self.equalities.append((path, value[0]))
+            self.equalities += [(path, item) for item in value if not has_operators(item) and not is_regex(item)]
             for item in value:
                 if has_operators(item):                      # $elemMatch
                     self._add_elements(path, item["$elemMatch"])

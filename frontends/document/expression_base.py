@@ -10,11 +10,13 @@ A missing argument is evaluated as MISSING. A compiled expression is a function 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from itertools import takewhile
 from typing import Any, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core.errors import LimitExceeded
 from phantomdb.frontends.document import values
-from phantomdb.frontends.document.errors import ExceededMemoryLimit, ExpressionError
+from phantomdb.frontends.document.errors import ExceededMemoryLimit, ExpressionError, Overflow
 from phantomdb.frontends.document.values import MISSING, Document
 
 MADE_BYTES = 100_000_000                 # of a list or text that an expression creates, as in MongoDB
@@ -63,6 +65,26 @@ def need_room(name: str, size: int) -> None:
         raise ExceededMemoryLimit(f"{name} would make {size} bytes; a list or text may have {MADE_BYTES}")
 
 
+def size_of(value: Any) -> int:
+    """The bytes of a value when it is written out, which is more than it takes while it shares its parts."""
+    if isinstance(value, list | dict):
+        try:
+            return max(len(values.pack(value)), ITEM_BYTES * len(value))
+        except LimitExceeded:
+            raise Overflow("an expression has made a value that is nested more than 100 deep") from None
+    return len(value) if isinstance(value, str | bytes) else ITEM_BYTES
+
+
+def within_room(name: str, parts: Iterable[Any]) -> list[Any]:
+    """The parts of a new list or object. ExceededMemoryLimit, as soon as they are too large together."""
+    total, kept = 0, []
+    for part in parts:
+        total += size_of(part)
+        need_room(name, total)
+        kept.append(part)
+    return kept
+
+
 def _register(name: str, function: Callable[..., Any], compile_: Special) -> None:
     OPERATORS[name] = Operator(name, function.__module__.rpartition("_")[2], compile_)
 
@@ -109,12 +131,15 @@ def plain(name: str, least: int, most: int | None = -1, *, loops: bool = False
     return decorate
 
 
-def nullable(name: str, least: int, most: int | None = -1, *, loops: bool = False
+def nullable(name: str, least: int, most: int | None = -1, *, loops: bool = False, in_order: bool = False
              ) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
+    """`in_order`: the arguments before the first null must have the right type all the same."""
     def decorate(function: Callable[..., Any]) -> Callable[..., Any]:
         def guarded(*arguments: Any) -> Any:
             for argument in arguments:
                 if argument is None or argument is MISSING:
+                    if in_order and not is_null(arguments[0]):
+                        function(*takewhile(lambda item: not is_null(item), arguments))
                     return None
             return function(*arguments)
         guarded.__module__ = function.__module__

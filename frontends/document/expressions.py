@@ -22,7 +22,7 @@ from phantomdb.frontends.document import (
     expressions_types,
 )
 from phantomdb.frontends.document.errors import CommandNotSupported, InvalidPipelineOperator
-from phantomdb.frontends.document.expression_base import OPERATORS, Evaluate, fail
+from phantomdb.frontends.document.expression_base import OPERATORS, Evaluate, fail, null_if_missing, within_room
 from phantomdb.frontends.document.values import MISSING, Document, stored
 
 __all__ = ["FAMILIES", "OPERATORS", "UNSUPPORTED", "compile_evaluate", "compile_expression", "get_path"]
@@ -76,8 +76,8 @@ class Compiler:
             return self.object(expression)
         elif isinstance(expression, list | tuple):
             parts = [self(item) for item in expression]
-            return lambda document, variables: [None if (value := part(document, variables)) is MISSING else value
-                                                for part in parts]
+            return lambda document, variables: within_room("an array", (
+                null_if_missing(part(document, variables)) for part in parts))
         value = stored(expression)
         return lambda _document, _variables: value
 
@@ -88,15 +88,16 @@ class Compiler:
                 raise fail(15983, "an object representing an expression must have exactly one field: "
                                   f"{dict(expression)!r:.100}")
             return self.operator(first, expression[first])
-        parts: list[tuple[str, Evaluate]] = []
+        parts: list[Evaluate] = []
         for name, item in expression.items():
             if name.startswith("$"):
                 raise fail(16410, f"FieldPath field names may not start with '$', given {name!r}")
             if "." in name:
                 raise fail(16412, f"FieldPath field names may not contain '.', given {name!r}")
-            parts.append((name, self(item)))
-        return lambda document, variables: {name: value for name, part in parts
-                                            if (value := part(document, variables)) is not MISSING}
+            parts.append(self(item))
+        names = list(expression)
+        return lambda document, variables: {name: value for name, value in zip(names, within_room("an object", (
+            part(document, variables) for part in parts)), strict=True) if value is not MISSING}
 
     def operator(self, name: str, argument: Any) -> Evaluate:
         operator = OPERATORS.get(name)
@@ -143,14 +144,14 @@ def field_path(path: str) -> Evaluate:
 
 
 def get_path(value: Any, steps: tuple[str, ...]) -> Any:
-    """Through objects by name, through arrays element by element."""
+    """Through objects by name, through arrays by the elements that are objects."""
     for position, step in enumerate(steps):
         if isinstance(value, dict):
             value = value.get(step, MISSING)
             if value is MISSING:
                 return MISSING
         elif isinstance(value, list | tuple):
-            members = [get_path(item, steps[position:]) for item in value if isinstance(item, dict | list | tuple)]
+            members = [get_path(item, steps[position:]) for item in value if isinstance(item, dict)]
             return [item for item in members if item is not MISSING]
         else:
             return MISSING

@@ -26,6 +26,7 @@ from phantomdb.frontends.document.expression_base import (
     null_if_missing,
     plain,
     special,
+    within_room,
 )
 from phantomdb.frontends.document.expressions_logic import check_variable
 from phantomdb.frontends.document.values import MISSING, order_key
@@ -74,10 +75,9 @@ _some("$minN", lambda items, count: sorted(_present(items), key=order_key)[:coun
 _some("$maxN", lambda items, count: sorted(_present(items), key=order_key, reverse=True)[:count])
 
 
-@nullable("$concatArrays", 0, None)
+@nullable("$concatArrays", 0, None, in_order=True)
 def concat_arrays(*arrays: Any) -> list[Any]:
-    parts = [need_list(array, "$concatArrays", 28664) for array in arrays]
-    need_room("$concatArrays", ITEM_BYTES * sum(map(len, parts)))
+    parts = within_room("$concatArrays", (need_list(array, "$concatArrays", 28664) for array in arrays))
     return [item for part in parts for item in part]
 
 
@@ -136,10 +136,8 @@ def reverse_array(value: Any) -> list[Any]:
     return need_list(value, "The argument to $reverseArray", 34435)[::-1]
 
 
-@plain("$slice", 2, 3)
+@nullable("$slice", 2, 3)
 def slice_(array: Any, a: Any, b: Any = MISSING) -> Any:
-    if is_null(array) or is_null(a) or b is None:
-        return None
     items = need_list(array, "$slice", 28724)
     start = need_whole(a, "$slice", 28725)
     if b is MISSING:
@@ -173,7 +171,7 @@ def zip_(argument: Any, compile_: Compile) -> Evaluate:
         length = (max if longest else min)(map(len, arrays), default=0)
         filled = [itertools.chain(array, itertools.repeat(default, max(length - len(array), 0)))
                   for array, default in zip(arrays, defaults, strict=True)]
-        return list(map(list, zip(*filled, strict=False)))
+        return within_room("$zip", map(list, zip(*filled, strict=False)))
     return evaluate
 
 
@@ -186,8 +184,8 @@ def map_(argument: Any, compile_: Compile) -> Evaluate:
         items = source(document, variables)
         if is_null(items):
             return None
-        return [null_if_missing(inner(document, {**variables, name: item}))
-                for item in each(need_list(items, "input to $map", 16883), variables)]
+        return within_room("$map", (null_if_missing(inner(document, {**variables, name: item}))
+                                    for item in each(need_list(items, "input to $map", 16883), variables)))
     return evaluate
 
 
@@ -253,12 +251,12 @@ def reduce(argument: Any, compile_: Compile) -> Evaluate:
 
 @special("$sortArray")
 def sort_array(argument: Any, compile_: Compile) -> Evaluate:
-    from phantomdb.frontends.document.sorting import compile_sort, direction
+    from phantomdb.frontends.document.sorting import compile_element_sort, direction
     if not isinstance(argument, Mapping) or set(argument) != {"input", "sortBy"}:
         raise fail(2942500, "$sortArray requires an object with 'input' and 'sortBy'")
     source, by = compile_(argument["input"]), argument["sortBy"]
     if isinstance(by, Mapping):
-        sort = compile_sort(by)
+        sort = compile_element_sort(by)
     else:
         is_down = direction(by) < 0
         sort = None
@@ -289,12 +287,12 @@ def _sorted(by_key: dict[Any, Any]) -> list[Any]:
     return [by_key[key] for key in sorted(by_key)]
 
 
-@nullable("$setUnion", 0, None, loops=True)
+@nullable("$setUnion", 0, None, loops=True, in_order=True)
 def set_union(*arrays: Any) -> list[Any]:
     return _sorted(distinct(item for array in arrays for item in need_list(array, "$setUnion", 17043)))
 
 
-@nullable("$setIntersection", 0, None, loops=True)
+@nullable("$setIntersection", 0, None, loops=True, in_order=True)
 def set_intersection(*arrays: Any) -> list[Any]:
     if not arrays:
         return []

@@ -128,7 +128,7 @@ for _name, _read in {
 @named("$dateToParts", "date", optional=("timezone", "iso8601"))
 def date_to_parts(arguments: dict[str, Any]) -> Any:
     zone, iso = arguments.get("timezone", MISSING), arguments.get("iso8601", False)
-    if is_null(arguments["date"]) or zone is None or is_null(iso):
+    if any(map(is_null, arguments.values())):
         return None
     if not isinstance(iso, bool):
         raise fail(40521, "iso8601 must evaluate to a bool ($dateToParts)")
@@ -203,7 +203,7 @@ def date_to_string(arguments: dict[str, Any]) -> Any:
     name = "$dateToString"
     zone = arguments.get("timezone", MISSING)
     pattern = arguments.get("format", "%Y-%m-%dT%H:%M:%S.%L" + ("Z" if zone is MISSING else ""))
-    if is_null(pattern) or zone is None:
+    if is_null(pattern) or is_null(arguments.get("timezone", "")):
         return None
     return format_moment(local(moment_of(arguments["date"], name), zone, name), need_text(pattern, name, 18533), name)
 
@@ -271,11 +271,15 @@ def date_from_string(argument: Any, compile_: Compile) -> Evaluate:
         if is_null(text):
             return parts["onNull"](document, variables) if "onNull" in parts else None
         pattern, zone = (parts[key](document, variables) if key in parts else None for key in ("format", "timezone"))
+        if ("format" in parts and is_null(pattern)) or ("timezone" in parts and is_null(zone)):
+            return None
+        if zone is not None:
+            zone_of(need_text(zone, "$dateFromString", 40517))
         try:
             if not isinstance(text, str):
                 raise ConversionFailure("$dateFromString requires that 'dateString' be a string, found: "
                                         f"{values.type_name(text)}")
-            return read_moment(text, None if is_null(pattern) else pattern, None if is_null(zone) else zone)
+            return read_moment(text, pattern, zone)
         except ConversionFailure:
             if "onError" not in parts:
                 raise
@@ -336,6 +340,11 @@ def _weekday(value: Any, name: str) -> int:
 
 @named("$dateDiff", "startDate", "endDate", "unit", optional=("timezone", "startOfWeek"))
 def date_diff(arguments: dict[str, Any]) -> Any:
+    count = _boundaries(arguments)
+    return None if count is None else values.long(count)
+
+
+def _boundaries(arguments: dict[str, Any]) -> int | None:
     """How many boundaries of the unit lie between the dates."""
     name = "$dateDiff"
     unit_value = arguments["unit"]

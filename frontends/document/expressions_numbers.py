@@ -1,6 +1,6 @@
 """Expressions: arithmetic, bits, trigonometry.
 
-A result is a decimal if an operand is one, else a double if one is, else an int; an int over 64 bits becomes a double.
+A result is a decimal if an operand is one, else a double, else a long, else an int. One over 64 bits becomes a double.
 """
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import math
 import operator
 import random
 from collections.abc import Callable
-from decimal import ROUND_CEILING, ROUND_DOWN, ROUND_FLOOR, ROUND_HALF_EVEN, Decimal
+from decimal import ROUND_CEILING, ROUND_DOWN, ROUND_FLOOR, ROUND_HALF_EVEN, ROUND_HALF_UP, Decimal
 from typing import Any
 
 from phantomdb.frontends.document import values
@@ -18,13 +18,11 @@ from phantomdb.frontends.document.expression_base import (
     Compile,
     Evaluate,
     fail,
-    is_null,
     need_whole,
     nullable,
-    plain,
     special,
 )
-from phantomdb.frontends.document.values import DECIMAL_CONTEXT, Decimal128
+from phantomdb.frontends.document.values import DECIMAL_CONTEXT, Decimal128, long, widened
 
 _PI = Decimal("3.141592653589793238462643383279502884197")
 
@@ -55,7 +53,7 @@ def combine(function: Callable[[Any, Any], Any], a: Any, b: Any) -> Any:
         with _local():
             return result(function(values.to_decimal(a), values.to_decimal(b)))
     try:
-        return result(function(a, b))
+        return widened(result(function(a, b)), a, b)
     except OverflowError:
         return math.inf
 
@@ -70,7 +68,9 @@ def add_numbers(a: Any, b: Any) -> Any:
 
 def milliseconds(value: Any) -> datetime.timedelta:
     number = values.number_of(value)
-    return datetime.timedelta(milliseconds=round(float(number)) if not isinstance(number, int) else number)
+    if isinstance(number, float):                           # halves are rounded away from zero; of decimals to even
+        number = Decimal(number).to_integral_value(ROUND_HALF_UP)
+    return datetime.timedelta(milliseconds=round(number))
 
 
 def shift_moment(moment: datetime.datetime, delta: datetime.timedelta, name: str) -> datetime.datetime:
@@ -80,10 +80,8 @@ def shift_moment(moment: datetime.datetime, delta: datetime.timedelta, name: str
         raise fail(5166405, f"{name}: the date is out of range") from None
 
 
-@plain("$add", 0, None)
+@nullable("$add", 0, None, in_order=True)
 def add(*items: Any) -> Any:
-    if any(map(is_null, items)):
-        return None
     moment: datetime.datetime | None = None
     total: Any = 0
     for item in items:
@@ -102,7 +100,7 @@ def add(*items: Any) -> Any:
 def subtract(a: Any, b: Any) -> Any:
     if isinstance(a, datetime.datetime):
         if isinstance(b, datetime.datetime):
-            return (a - b) // datetime.timedelta(milliseconds=1)
+            return long((a - b) // datetime.timedelta(milliseconds=1))
         if values.is_number(b):
             return shift_moment(a, -milliseconds(b), "$subtract")
     if values.is_number(a) and values.is_number(b):
@@ -110,10 +108,8 @@ def subtract(a: Any, b: Any) -> Any:
     raise fail(14, f"can't $subtract {values.type_name(b)} from {values.type_name(a)}")
 
 
-@plain("$multiply", 0, None)
+@nullable("$multiply", 0, None, in_order=True)
 def multiply(*items: Any) -> Any:
-    if any(map(is_null, items)):
-        return None
     product: Any = 1
     for item in items:
         to_number(item, "$multiply", 14)
@@ -136,7 +132,7 @@ def mod(a: Any, b: Any) -> Any:
     if y == 0:
         raise fail(16610, "can't $mod by zero")
     if isinstance(x, int) and isinstance(y, int):
-        return abs(x) % abs(y) * (-1 if x < 0 else 1)
+        return widened(abs(x) % abs(y) * (-1 if x < 0 else 1), x, y)
     return combine(lambda p, q: p % q if isinstance(p, Decimal) else math.fmod(p, q) if math.isfinite(p) else math.nan,
                    a, b)
 
@@ -198,7 +194,7 @@ def absolute(value: Any) -> Any:
     number = to_number(value, "$abs")
     if number == -1 << 63 and isinstance(number, int):
         raise fail(28680, "can't take $abs of long long min")
-    return result(abs(number) if not isinstance(number, Decimal) else number.copy_abs())
+    return result(number.copy_abs() if isinstance(number, Decimal) else widened(abs(number), number))
 
 
 @nullable("$log", 2)
@@ -216,15 +212,15 @@ def log(a: Any, b: Any) -> Any:
 @nullable("$pow", 2)
 def power(a: Any, b: Any) -> Any:
     base, exponent = to_number(a, "$pow", 28762), to_number(b, "$pow", 28763)
-    if base == 0 and exponent < 0:
+    if base == 0 and exponent == exponent and exponent < 0:
         raise fail(28764, "$pow cannot take a base of 0 and a negative exponent")
     if is_decimal(a) or is_decimal(b):
-        return combine(operator.pow, a, b)
-    if isinstance(base, int) and isinstance(exponent, int) and exponent >= 0:
+        return combine(lambda x, y: x ** y if y else Decimal(1), a, b)
+    if isinstance(base, int) and isinstance(exponent, int) and (exponent >= 0 or abs(base) == 1):
         if abs(base) <= 1:
-            return base ** (exponent % 2 + 2 if exponent > 1 else exponent)
+            return widened(base ** (exponent % 2 + 2 if exponent else 0), base, exponent)
         if exponent <= 63:
-            return result(base ** exponent)
+            return widened(result(base ** exponent), base, exponent)
     try:
         return math.pow(base, exponent)
     except OverflowError:
@@ -246,14 +242,16 @@ def _rounded(number: Any, digits: int, mode: str) -> Any:
             return number
         unit = 10 ** -digits
         exact = Decimal(number).scaleb(digits).quantize(Decimal(1), rounding=mode)
-        return result(int(exact) * unit)
+        return widened(result(int(exact) * unit), number)
     if isinstance(number, float):
         if not math.isfinite(number):
             return number
         exact = _quantized(Decimal(number) if mode in (ROUND_CEILING, ROUND_FLOOR) and digits == 0
                            else Decimal(repr(number)), digits, mode)
         return math.copysign(float(exact), number)
-    return result(number if not number.is_finite() else _quantized(number, digits, mode))
+    if not number.is_finite() or number.adjusted() + digits >= DECIMAL_CONTEXT.prec:
+        return result(number)
+    return result(number.quantize(Decimal(1).scaleb(-digits), mode, DECIMAL_CONTEXT))
 
 
 def _quantized(number: Decimal, digits: int, mode: str) -> Decimal:
@@ -269,10 +267,8 @@ _towards("$floor", ROUND_FLOOR)
 
 
 def _to_place(name: str, mode: str) -> None:
-    @plain(name, 1, 2)
+    @nullable(name, 1, 2, in_order=True)
     def function(value: Any, precision: Any = 0) -> Any:
-        if is_null(value) or is_null(precision):
-            return None
         digits = need_whole(precision, name, 51082)
         if not -20 <= digits <= 100:
             raise fail(51083, f"cannot apply {name} with precision value {digits}: it must be in [-20, 100]")
@@ -291,16 +287,14 @@ def rand(argument: Any, _compile: Compile) -> Evaluate:
 
 
 def _bits(name: str, function: Callable[[int, int], int], start: int) -> None:
-    @plain(name, 0, None)
+    @nullable(name, 0, None, in_order=True)
     def combined(*items: Any) -> Any:
-        if any(map(is_null, items)):
-            return None
         total = start
         for item in items:
             if not isinstance(item, int) or isinstance(item, bool):
                 raise fail(14, f"{name} only supports int and long operands, not {values.type_name(item)}")
             total = function(total, item)
-        return total
+        return widened(total, *items)
 
 
 _bits("$bitAnd", operator.and_, -1)
@@ -309,7 +303,7 @@ _bits("$bitXor", operator.xor, 0)
 
 
 @nullable("$bitNot", 1)
-def bit_not(value: Any) -> int:
+def bit_not(value: Any) -> Any:
     if not isinstance(value, int) or isinstance(value, bool):
         raise fail(14, f"$bitNot only supports int and long operands, not {values.type_name(value)}")
-    return ~value
+    return widened(~value, value)

@@ -15,6 +15,7 @@ from phantomdb.frontends.document.expression_base import (
     nullable,
     plain,
     special,
+    within_room,
 )
 from phantomdb.frontends.document.values import MISSING
 
@@ -95,6 +96,7 @@ def _set_field(name: str, argument: Any, compile_: Compile) -> Evaluate:
         item = new(document, variables)
         if item is MISSING:
             return {key: member for key, member in value.items() if key != wanted}
+        within_room(name, (value, item))
         return {**value, wanted: item}
     return evaluate
 

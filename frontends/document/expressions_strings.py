@@ -4,6 +4,7 @@ from __future__ import annotations
 import datetime
 import re
 from collections.abc import Callable
+from string import ascii_lowercase, ascii_uppercase
 from typing import Any
 
 from bson import Code
@@ -27,9 +28,11 @@ from phantomdb.frontends.document.expression_base import (
     plain,
     special,
 )
-from phantomdb.frontends.document.operands import compile_pattern
+from phantomdb.frontends.document.operands import compile_pattern, truncated
 from phantomdb.frontends.document.values import MISSING, Document
 
+# MongoDB changes the case of ASCII letters alone.
+_UPPER, _LOWER = str.maketrans(ascii_lowercase, ascii_uppercase), str.maketrans(ascii_uppercase, ascii_lowercase)
 _BLANKS = "\0 \t\n\v\f\r\u00a0\u1680" + "".join(map(chr, range(0x2000, 0x200B)))
 
 
@@ -44,11 +47,11 @@ def as_text(value: Any, name: str) -> str:
         return iso_text(value)
     if values.is_number(value):
         from phantomdb.frontends.document.expressions_types import number_text
-        return number_text(value)
+        return f"{value:g}" if isinstance(value, float) else number_text(value)
     raise fail(16007, f"can't convert from BSON type {values.type_name(value)} to String ({name})")
 
 
-@nullable("$concat", 0, None)
+@nullable("$concat", 0, None, in_order=True)
 def concat(*items: Any) -> str:
     texts = [need_text(item, "$concat", 16702) for item in items]
     need_room("$concat", sum(map(len, texts)))
@@ -57,17 +60,17 @@ def concat(*items: Any) -> str:
 
 @plain("$toLower", 1)
 def to_lower(value: Any) -> str:
-    return as_text(value, "$toLower").lower()
+    return as_text(value, "$toLower").translate(_LOWER)
 
 
 @plain("$toUpper", 1)
 def to_upper(value: Any) -> str:
-    return as_text(value, "$toUpper").upper()
+    return as_text(value, "$toUpper").translate(_UPPER)
 
 
 @plain("$strcasecmp", 2)
 def strcasecmp(a: Any, b: Any) -> int:
-    left, right = as_text(a, "$strcasecmp").upper(), as_text(b, "$strcasecmp").upper()
+    left, right = as_text(a, "$strcasecmp").translate(_UPPER), as_text(b, "$strcasecmp").translate(_UPPER)
     return (left > right) - (left < right)
 
 
@@ -90,11 +93,17 @@ def substr_cp(value: Any, start: Any, length: Any) -> str:
     return text[first:first + count]
 
 
+def _cut(value: Any) -> Any:
+    """A number without its fraction; any other value as it is."""
+    number = truncated(value)
+    return value if number is None else number
+
+
 def _substr_bytes(name: str) -> None:
     @plain(name, 3)
     def function(value: Any, start: Any, length: Any) -> str:
         data = as_text(value, name).encode()
-        first, count = need_whole(start, name, 16034), need_whole(length, name, 16035)
+        first, count = need_whole(_cut(start), name, 16034), need_whole(_cut(length), name, 16035)
         if first < 0:
             raise fail(50752, f"{name}: starting index must be non-negative (got: {first})")
         end = len(data) if count < 0 else min(first + count, len(data))

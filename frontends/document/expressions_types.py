@@ -60,14 +60,14 @@ def bson_size(value: Any) -> int:
 def ts_second(value: Any) -> int:
     if not isinstance(value, Timestamp):
         raise fail(5687301, f"$tsSecond requires a timestamp, found: {values.type_name(value)}")
-    return value.time
+    return values.long(value.time)
 
 
 @nullable("$tsIncrement", 1)
 def ts_increment(value: Any) -> int:
     if not isinstance(value, Timestamp):
         raise fail(5687302, f"$tsIncrement requires a timestamp, found: {values.type_name(value)}")
-    return value.inc
+    return values.long(value.inc)
 
 
 # -------------------------------------------------------------------- conversions
@@ -77,8 +77,8 @@ def number_text(value: Any) -> str:
     if isinstance(value, float):
         if not math.isfinite(value):
             return "NaN" if value != value else "Infinity" if value > 0 else "-Infinity"
-        return str(int(value)) if value == int(value) and abs(value) < 1e15 else repr(value)
-    return str(value)
+        return repr(value).removesuffix(".0")
+    return str(int(value) if isinstance(value, int) else value)
 
 
 def _cannot(value: Any, to: str, why: str = "") -> DocumentError:
@@ -93,12 +93,12 @@ def _to_bool(value: Any) -> bool:
 def _to_integer(to: str, bits: int) -> Callable[[Any], int]:
     def convert(value: Any) -> int:
         if isinstance(value, bool):
-            return int(value)
-        if isinstance(value, str):
+            number: Any = int(value)
+        elif isinstance(value, str):
             digits = value[1:] if value[:1] in ("+", "-") else value
             if not digits.isascii() or not digits.isdigit():
                 raise _cannot(value, to, "it is not an integer")
-            number: Any = int(value)
+            number = int(value)
         elif values.is_number(value):
             plain_number = values.number_of(value)
             if plain_number != plain_number or plain_number in (math.inf, -math.inf):
@@ -110,7 +110,7 @@ def _to_integer(to: str, bits: int) -> Callable[[Any], int]:
             raise _cannot(value, to)
         if not -1 << (bits - 1) <= number < 1 << (bits - 1):
             raise _cannot(value, to, "it would overflow")
-        return int(number)
+        return values.long(number) if to == "long" else int(number)
     return convert
 
 
@@ -168,7 +168,7 @@ def _to_date(value: Any) -> datetime.datetime:
         return value.as_datetime().replace(tzinfo=None)
     if isinstance(value, str):
         return read_moment(value)
-    if values.is_number(value):                             # also ints of 32 bits: a small long looks like one
+    if values.is_number(value):                             # also ints: older documents have their longs as ints
         try:
             return datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=int(values.number_of(value)))
         except (OverflowError, ValueError):

@@ -116,7 +116,7 @@ class FastCollection(FastChange):
             return STALE
         (path, value), = filter_.items()
         number = self._indexes.get(path)
-        if number is None or type(value) not in PLAIN or (type(value) is int and not -EXACT < value < EXACT):
+        if number is None or type(value) not in PLAIN or (isinstance(value, int) and not -EXACT < value < EXACT):
             return STALE
         return self._plain.equal(number, value, most, self.version_row)
 

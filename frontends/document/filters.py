@@ -13,7 +13,7 @@ from functools import cached_property
 from typing import Any, cast
 from uuid import UUID
 
-from bson import ObjectId
+from bson import Int64, ObjectId
 
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core._ext.rows.matcher import Matcher
@@ -29,7 +29,7 @@ Tree = tuple[Any, ...]
 Path = tuple[str, ...]
 
 # Classes of values whose key in an index only equal values have: an equality needs no further test.
-PLAIN = frozenset({int, str, bool, ObjectId, UUID, datetime.datetime})
+PLAIN = frozenset({int, Int64, str, bool, ObjectId, UUID, datetime.datetime})
 TRUE: Tree = ("and",)
 FALSE: Tree = ("or",)
 _NESTED_MAX = 150

@@ -32,10 +32,11 @@ def get(document: Any, steps: tuple[str, ...]) -> Any:
 
 class Route:
     """The target of a change: steps, which may be `$[]` or `$[name]`, and the tests that choose elements for the
-    latter."""
+    latter. `is_lenient`: a step into a value without fields is no error, as for $unset."""
 
-    def __init__(self, steps: tuple[str, ...], chosen: Mapping[str, Callable[[Any], bool]], creates: bool) -> None:
-        self.steps, self.chosen, self.creates = steps, chosen, creates
+    def __init__(self, steps: tuple[str, ...], chosen: Mapping[str, Callable[[Any], bool]], creates: bool,
+                 is_lenient: bool = False) -> None:
+        self.steps, self.chosen, self.creates, self.is_lenient = steps, chosen, creates, is_lenient
         # the last step that chooses elements
         self._last = max((index for index, step in enumerate(steps) if step.startswith("$[")), default=-1)
 
@@ -80,19 +81,28 @@ class Route:
             return self._member(value, step, index, picked, change)
         if isinstance(value, list):
             return self._element(value, step, index, picked, change)
-        if not self.creates:
+        return self._not_viable(value, index)
+
+    def _not_viable(self, value: Any, index: int) -> Any:
+        self._require_no_elements(index)
+        if self.is_lenient:
             return value
-        raise PathNotViable(f"Cannot create field '{step}' in element "
+        raise PathNotViable(f"Cannot {'create' if self.creates else 'use'} field '{self.steps[index]}' in element "
                             f"{{{self.steps[index - 1]}: {_shown(value)}}}")
+
+    def _require_no_elements(self, missing: int) -> None:
+        """BadValue: a step after the one that finds nothing chooses elements."""
+        if missing < self._last:
+            end = next(index for index in range(missing, self._last + 1) if self.steps[index].startswith("$["))
+            raise BadValue(f"The path '{'.'.join(self.steps[:end])}' must exist in the document in order to apply "
+                           "array updates.")
 
     def _member(self, value: dict[str, Any], name: str, index: int, picked: ChosenElements, change: Change) -> Any:
         old = value.get(name, MISSING)
         if old is MISSING and index + 1 < len(self.steps):
+            self._require_no_elements(index)
             if not self.creates:
                 return value
-            if self.steps[index + 1].startswith("$["):
-                raise BadValue(f"The path '{'.'.join(self.steps[:index + 1])}' must exist in the document in order to "
-                               "apply array updates.")
             new = self._change({}, index + 1, picked, change)
         else:
             new = self._change(old, index + 1, picked, change)
@@ -107,13 +117,11 @@ class Route:
 
     def _element(self, value: list[Any], step: str, index: int, picked: ChosenElements, change: Change) -> Any:
         if not step.isdigit():
-            if not self.creates:
-                return value
-            raise PathNotViable(f"Cannot create field '{step}' in element "
-                                f"{{{self.steps[index - 1]}: {_shown(value)}}}")
+            return self._not_viable(value, index)
         position = int(step)
         is_last = index + 1 == len(self.steps)
         if position >= len(value):
+            self._require_no_elements(index)
             if not self.creates:
                 return value
             if position - len(value) > PADDING_MAX:

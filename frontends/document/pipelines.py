@@ -30,7 +30,7 @@ from phantomdb.frontends.document.stage_order import reordered
 from phantomdb.frontends.document.stages import Context, Pipeline, compile_pipeline, first_of_order, leading_filter
 from phantomdb.frontends.document.tables import ID, document_table
 from phantomdb.frontends.document.updates import compile_update
-from phantomdb.frontends.document.values import MISSING, Document, decode_value, stored
+from phantomdb.frontends.document.values import MISSING, Document, decode_value, long, stored
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
@@ -62,8 +62,11 @@ class PlainGroup:
         results = []
         for key, sums in grouping.groups():
             document: Document = {ID: decode_value(key)}
-            for name, is_average, (total, count) in zip(self._names, self._averages, sums, strict=True):
-                document[name] = total if not is_average else None if count == 0 else total / count
+            for name, is_average, (total, count, has_long) in zip(self._names, self._averages, sums, strict=True):
+                if is_average:
+                    document[name] = None if count == 0 else total / count
+                else:
+                    document[name] = long(total) if has_long and isinstance(total, int) else total
             results.append(document)
         return results
 

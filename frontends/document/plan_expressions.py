@@ -39,7 +39,7 @@ class Expressions:
 
     def __call__(self, expression: Any) -> Value:
         value = self._compiled(expression)
-        if self.semantics.size(value.expression) + self.semantics.size(value.is_int) > MOST_TERMS:
+        if sum(map(self.semantics.size, (value.expression, value.is_int, value.is_long))) > MOST_TERMS:
             raise NotPlanned
         return value
 
@@ -86,6 +86,11 @@ def _absence(values: Sequence[Value]) -> Absence | None:
 
 # -------------------------------------------------------------------- numbers
 
+def _any_long(values: Sequence[Value]) -> plan.Expression | None:
+    tests = tuple(value.is_long for value in values if value.is_long is not None)
+    return plan.Call(BOOL, "or", tests) if len(tests) > 1 else next(iter(tests), None)
+
+
 def _chain(name: str, least: int = 1, most: int = 100) -> Compile:
     def compile_(expressions: Expressions, argument: Any) -> Value:
         first, *others = expressions.numbers(argument, least, most)
@@ -96,7 +101,7 @@ def _chain(name: str, least: int = 1, most: int = 100) -> Compile:
 
 
 def _combined(semantics: ValueSemantics, name: str, a: Value, b: Value) -> Value:
-    result = Value(semantics.call(name, a.expression, b.expression), _absence([a, b]))
+    result = Value(semantics.call(name, a.expression, b.expression), _absence([a, b]), None, _any_long([a, b]))
     ints = [plan.TRUE if value.type == BIGINT else value.is_int for value in (a, b)]
     if result.type == BIGINT or None in ints:                # a double makes it a double
         return result
@@ -124,7 +129,8 @@ def _mod(expressions: Expressions, argument: Any) -> Value:
     numbers = expressions.numbers(argument, 2, 2)
     if any(value.type != BIGINT for value in numbers):
         raise NotPlanned
-    return Value(expressions.semantics.call("%", *(value.expression for value in numbers)), _absence(numbers))
+    return Value(expressions.semantics.call("%", *(value.expression for value in numbers)), _absence(numbers),
+                 None, _any_long(numbers))
 
 
 def _one(name: str) -> Compile:
@@ -133,7 +139,7 @@ def _one(name: str) -> Compile:
         result = number.expression
         if number.type == DOUBLE or name == "abs":
             result = expressions.semantics.call(name, result)
-        return Value(result, _absence([number]), number.is_int)
+        return Value(result, _absence([number]), number.is_int, number.is_long)
     return compile_
 
 
@@ -196,11 +202,15 @@ def _if_null(expressions: Expressions, argument: Any) -> Value:
 def _chosen(test: plan.Expression, then: Value, otherwise: Value) -> Value:
     """A CASE over two values of one type."""
     absences = {then.absence, otherwise.absence} - {None}
-    is_int = None
-    if then.is_int is not None or otherwise.is_int is not None:
-        is_int = plan.Case(BOOL, ((test, then.is_int or plan.FALSE),), otherwise.is_int or plan.FALSE)
+
+    def flag(first: plan.Expression | None, second: plan.Expression | None) -> plan.Expression | None:
+        if first is None and second is None:
+            return None
+        return plan.Case(BOOL, ((test, first or plan.FALSE),), second or plan.FALSE)
+
     return Value(plan.Case(then.type, ((test, then.expression),), otherwise.expression),
-                 absences.pop() if len(absences) == 1 else Absence.EITHER if absences else None, is_int)
+                 absences.pop() if len(absences) == 1 else Absence.EITHER if absences else None,
+                 flag(then.is_int, otherwise.is_int), flag(then.is_long, otherwise.is_long))
 
 
 # -------------------------------------------------------------------- strings

@@ -23,8 +23,8 @@ from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, array
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.plan_expressions import Expressions, quotient
 from phantomdb.frontends.document.plan_values import (
-    NAN, NUMBERS, TYPES, Absence, Binding, LookupMatches, NotPlanned, ObjectShape, StoredObject, Value, ValueSemantics,
-    constant, find, value_at,
+    NAN, NUMBERS, TYPES, Absence, Binding, LookupMatches, Mixed, NotPlanned, ObjectShape, StoredObject, Value,
+    ValueSemantics, constant, find, value_at,
 )
 from phantomdb.frontends.document.sorting import direction
 from phantomdb.frontends.document.tables import ID
@@ -74,8 +74,7 @@ class StageRows:
 class Stages:
     """Compiles one pipeline."""
 
-    def __init__(self, table: Table, known: KnownFields, find_table: FindTable, mixed: frozenset[tuple[str, ...]]
-                 ) -> None:
+    def __init__(self, table: Table, known: KnownFields, find_table: FindTable, mixed: Mixed) -> None:
         self.builder = Builder()
         self.semantics = ValueSemantics(self.builder)
         self._find_table, self._mixed = find_table, mixed
@@ -262,6 +261,9 @@ class Stages:
     def group(self, rows: StageRows, argument: Any) -> StageRows:
         expressions, group_by = self.expressions(rows), argument[ID]
         keys: list[plan.Item] = []
+        # without an order $first and $last are undefined
+        order = (*rows.order, *(rows.ties or ())) if rows.ties is not None and (rows.order or not rows.origin) else ()
+        aggregates = Aggregates(self.builder, self.semantics, order)
 
         def key(value: Value, expression: plan.Expression) -> Value:
             if isinstance(expression, plan.Literal):
@@ -269,7 +271,8 @@ class Stages:
             if value.is_int is not None:                     # 1 and 1.0 are one key: the first one decides
                 raise NotPlanned
             keys.append(plan.Item(self.builder.column(value.type, ID), expression))
-            return Value(keys[-1].column, None if value.absence is None else Absence.NULL)
+            return Value(keys[-1].column, None if value.absence is None else Absence.NULL, None,
+                         aggregates.any_long(value))
 
         identity: Binding
         if group_by is None:
@@ -277,17 +280,14 @@ class Stages:
         elif isinstance(group_by, Mapping) and group_by and not any(
                 name[:1] == "$" or "." in name for name in group_by):
             members = {}
-            for name, item in group_by.items():              # an object has null values, but not missing ones
+            for name, item in group_by.items():              # missing values are left out, but a single one is null
                 value = expressions(item)
-                members[name] = key(value, value.expression if value.absence is Absence.NULL else
+                members[name] = key(value, value.expression if value.absence is Absence.NULL or len(group_by) == 1 else
                                     self.semantics.there(value))
             identity = ObjectShape(members)
         else:
             value = expressions(group_by)
             identity = key(value, value.expression)
-        # without an order $first and $last are undefined
-        order = (*rows.order, *(rows.ties or ())) if rows.ties is not None and (rows.order or not rows.origin) else ()
-        aggregates = Aggregates(self.builder, self.semantics, order)
         fields: dict[str, Binding | None] = {ID: identity}
         for name, specification in argument.items():
             if name != ID:
@@ -346,10 +346,29 @@ class Aggregates:
         self.items.append(plan.Item(self._builder.column(call.type, name), call))
         return self.items[-1].column
 
+    def any_long(self, argument: Value) -> plan.Expression | None:
+        """Whether one of the values of a group is a long."""
+        if argument.is_long is None:
+            return None
+        longs = self.column("count", argument.expression, condition=argument.is_long)
+        return self._semantics.call(">", longs, plan.Literal(BIGINT, 0))
+
     def value(self, operator: str, argument: Value | None) -> Value:
         """The value of an accumulator; `argument` None: it counts documents."""
         if argument is None:
             return Value(self.column("count"), None)
+        value = self._number(operator, argument)
+        if argument.is_long is None or operator == "$avg":
+            return value
+        if operator in ("$min", "$max"):
+            longs = self.column(operator[1:], argument.expression, condition=argument.is_long)
+            return replace(value, is_long=self._semantics.call("=", longs, value.expression))
+        if operator == "$sum":
+            return replace(value, is_long=self.any_long(argument))
+        return replace(value, is_long=self._number(operator, Value(argument.is_long)).expression)
+
+    def _number(self, operator: str, argument: Value) -> Value:
+        """value() without regard to longs."""
         call = self._semantics.call
         if operator in ("$sum", "$avg") and argument.type in NUMBERS:
             if operator == "$sum" and isinstance(argument.expression, plan.Literal) and argument.type == BIGINT:

@@ -6,7 +6,8 @@
 A plan has only NULL; documents have null, which is a value, and missing fields. `Value.absence` says what a NULL stands
 for. If the difference matters and is unknown, `must be there` ends the plan at the first such row.
 
-A field with ints and doubles has doubles in the plan, and `Value.is_int` says which of them are ints.
+A field with ints and doubles has doubles in the plan, and `Value.is_int` says which of them are ints. A field
+with longs has ints in the plan, and `Value.is_long` says which of them are longs.
 """
 from __future__ import annotations
 
@@ -14,14 +15,14 @@ import datetime
 import math
 from collections.abc import Mapping, Sequence
 from enum import Enum
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from phantomdb.core._ext.dataclass import dataclass, field, replace
-from phantomdb.core._ext.values.field_path import EXACT, NUMBER
+from phantomdb.core._ext.values.field_path import EXACT, LONG, NUMBER
 from phantomdb.core.query import plan
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, TEXT, TIMESTAMP, TIMESTAMPTZ, Kind, Type
 from phantomdb.frontends.document.tables import ID
-from phantomdb.frontends.document.values import ObjectId
+from phantomdb.frontends.document.values import ObjectId, is_long
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
@@ -48,37 +49,56 @@ class Absence(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Value:
-    """`absence` None: never NULL. `is_int`: whether a double stands for an int, for each row; None: never."""
+    """`absence` None: never NULL. `is_int`: whether a double stands for an int, for each row; None: never. `is_long`:
+    likewise, whether an int is a long whatever its size."""
 
     expression: plan.Expression
     absence: Absence | None = Absence.NULL
     is_int: plan.Expression | None = None
+    is_long: plan.Expression | None = None
 
     @property
     def type(self) -> Type:
         return self.expression.type
 
 
+class Mixed(NamedTuple):
+    """The paths at which a plan has met numbers of another kind than it expected."""
+
+    longs: frozenset[tuple[str, ...]] = frozenset()          # read as ints and longs, unless they are known as doubles
+    doubles: frozenset[tuple[str, ...]] = frozenset()        # that has failed too: read as ints and doubles
+
+    def after(self, path: tuple[str, ...]) -> Mixed | None:
+        """What to try after another mismatch at the path; None: nothing is left."""
+        if path not in self.longs:
+            return self._replace(longs=self.longs | {path})
+        return None if path in self.doubles else self._replace(doubles=self.doubles | {path})
+
+
 @dataclass(frozen=True, slots=True)
 class StoredObject:
-    """The object at `path` in the documents of a scan; (): the whole document. `mixed`: paths with ints and doubles."""
+    """The object at `path` in the documents of a scan; (): the whole document."""
 
     key: plan.Column
     fields: plan.Column
     known: KnownFields
-    mixed: frozenset[tuple[str, ...]] = frozenset()
+    mixed: Mixed = Mixed()
     path: tuple[str, ...] = ()
 
     def value(self) -> Value:
         known = self.known.find(*self.path)
         if known is None or known.type not in TYPES or any(name.isdigit() for name in self.path[1:]):
             raise NotPlanned
-        if self.path == (ID,):
-            return Value(plan.Field(known.type, self.key, (), EXACT), Absence.EITHER)
-        if self.path not in self.mixed:
+        is_long = plan.Field(BOOL, self.fields, self.path, LONG) if known.type == BIGINT else None
+        if self.path == (ID,):                               # one that is a long is among the fields, too
+            key = plan.Field(known.type, self.key, (), EXACT if is_long is None else LONG)
+            return Value(key, Absence.EITHER, None, is_long)
+        if self.path not in self.mixed.longs:
             return Value(plan.Field(known.type, self.fields, self.path, EXACT), Absence.EITHER)
         if known.type not in NUMBERS:
             raise NotPlanned
+        if is_long is not None and self.path not in self.mixed.doubles:
+            return Value(plan.Field(BIGINT, self.fields, self.path, LONG), Absence.EITHER, None, is_long)
         return Value(plan.Field(DOUBLE, self.fields, self.path, NUMBER), Absence.EITHER,
                      plan.Field(BOOL, self.fields, self.path, NUMBER))
 
@@ -138,7 +158,7 @@ def constant(value: Any) -> Value:
         case bool():
             return Value(plan.Literal(BOOL, value), None)
         case int() if abs(value) < MAX_EXACT_INT:
-            return Value(plan.Literal(BIGINT, int(value)), None)
+            return Value(plan.Literal(BIGINT, int(value)), None, None, plan.TRUE if is_long(value) else None)
         case float() if math.isfinite(value):
             return Value(plan.Literal(DOUBLE, value), None)
         case str() if type(value) is str:
@@ -172,8 +192,8 @@ class ValueSemantics:
         if value.type == DOUBLE:
             return value
         if isinstance(value.expression, plan.Literal):
-            return Value(plan.Literal(DOUBLE, float(cast(int, value.expression.value))), None, plan.TRUE)
-        return self.exact(Value(plan.Cast(DOUBLE, value.expression), value.absence, plan.TRUE))
+            return Value(plan.Literal(DOUBLE, float(cast(int, value.expression.value))), None, plan.TRUE, value.is_long)
+        return self.exact(Value(plan.Cast(DOUBLE, value.expression), value.absence, plan.TRUE, value.is_long))
 
     def exact(self, value: Value) -> Value:
         """The same value; an int that a double cannot hold exactly ends the plan."""

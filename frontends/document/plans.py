@@ -24,7 +24,7 @@ from phantomdb.core.values import BIGINT, BOOL
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.names import table_in
 from phantomdb.frontends.document.plan_stages import StageRows, Stages
-from phantomdb.frontends.document.plan_values import Binding, NotPlanned, ObjectShape, Value
+from phantomdb.frontends.document.plan_values import Binding, Mixed, NotPlanned, ObjectShape, Value
 from phantomdb.frontends.document.tables import document_table
 
 if TYPE_CHECKING:
@@ -43,15 +43,14 @@ KEPT_PLANS = 200
 
 @dataclass(slots=True)
 class PipelinePlan:
-    """The plan runs `stages`; `rest` follows. `versions`: of the known fields of other collections. `mixed`: paths that
-    are read as ints and doubles."""
+    """The plan runs `stages`; `rest` follows. `versions`: of the known fields of other collections."""
 
     query: plan.Query
     document: Callable[[Sequence[Any]], Document] | None     # from a row; None: rows are keys of documents
     stages: Pipeline
     rest: Pipeline
     versions: list[tuple[Table, int]]
-    mixed: frozenset[tuple[str, ...]]
+    mixed: Mixed
 
 
 class _Plans(Bounded[Any, "PipelinePlan | None"]):
@@ -71,13 +70,13 @@ def run(session: Session, rows: RowTransaction, table: Table, pipeline: Pipeline
     cached = kept.get(key)
     if key not in kept or (cached is not None and any(
             engine.fields.of(other, rows).version != version for other, version in cached.versions)):
-        cached = kept.put(key, compile_plan(session, rows, table, known, pipeline))
+        cached = kept.put(key, compile_plan(session, rows, table, known, pipeline, Mixed()))
     while cached is not None:
         try:
             return _documents(session, rows, table, cached), cached
         except FieldMismatch as error:
-            mixed = cached.mixed | {error.label}
-            cached = None if mixed == cached.mixed else compile_plan(session, rows, table, known, pipeline, mixed)
+            mixed = cached.mixed.after(error.label)
+            cached = None if mixed is None else compile_plan(session, rows, table, known, pipeline, mixed)
         except StatementCancelled:
             raise
         except (NotPlanned, QueryError):
@@ -87,7 +86,7 @@ def run(session: Session, rows: RowTransaction, table: Table, pipeline: Pipeline
 
 
 def compile_plan(session: Session, rows: RowTransaction, table: Table, known: KnownFields, pipeline: Pipeline,
-                 mixed: frozenset[tuple[str, ...]] = frozenset()) -> PipelinePlan | None:
+                 mixed: Mixed) -> PipelinePlan | None:
     """None: a plan cannot run the first stages."""
     versions: list[tuple[Table, int]] = []
 
@@ -127,6 +126,14 @@ def _reader(stages: Stages, binding: Binding | None, items: list[plan.Item]) -> 
         return lambda row: {name: read(row) for name, read in members}
     if not isinstance(binding, Value):
         raise NotPlanned
+    read = _value_reader(stages, binding, items)
+    if binding.is_long is None:
+        return read
+    is_long = _value_reader(stages, Value(binding.is_long), items)
+    return lambda row: values.long(value) if type(value := read(row)) is int and is_long(row) else value
+
+
+def _value_reader(stages: Stages, binding: Value, items: list[plan.Item]) -> Callable[[Sequence[Any]], Any]:
     if isinstance(binding.expression, plan.Literal):
         constant = _as_document(binding.expression.value)
         return lambda row: constant

@@ -12,7 +12,7 @@ from typing import Any
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, of_some_depth
-from phantomdb.frontends.document.expression_base import Evaluate, Variables, fail, is_true
+from phantomdb.frontends.document.expression_base import Evaluate, Variables, fail, is_true, need_room, size_of
 from phantomdb.frontends.document.expressions import compile_evaluate, now
 from phantomdb.frontends.document.filters import Filter, compile_filter
 from phantomdb.frontends.document.operands import whole
@@ -75,10 +75,18 @@ def include(value: Any, node: Node, document: Document, variables: Variables) ->
     return include({}, node, document, variables) if node.is_computing else MISSING
 
 
+def _computed(evaluate: Evaluate, document: Document, variables: Variables) -> Any:
+    """The value of a new field. It is limited, since a document may double with each stage that copies $$ROOT."""
+    value = evaluate(document, variables)
+    if isinstance(value, dict):
+        need_room("a new field", size_of(value))
+    return value
+
+
 def _compute(kept: Document, node: Node, value: Document, document: Document, variables: Variables) -> None:
     for name, member in node.members.items():
         if member.evaluate is not None:
-            computed = member.evaluate(document, variables)
+            computed = _computed(member.evaluate, document, variables)
             if computed is not MISSING:
                 kept[name] = computed
         elif member.is_computing and name not in value:
@@ -107,7 +115,7 @@ def add_fields(value: Any, node: Node, document: Document, variables: Variables)
         return [add_fields(item, node, document, variables) for item in value]
     changed = dict(value) if isinstance(value, dict) else {}
     for name, member in node.members.items():
-        computed = (member.evaluate(document, variables) if member.evaluate is not None
+        computed = (_computed(member.evaluate, document, variables) if member.evaluate is not None
                     else add_fields(changed.get(name), member, document, variables))
         if computed is MISSING:
             changed.pop(name, None)

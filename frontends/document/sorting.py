@@ -10,6 +10,7 @@ from typing import Any
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported
 from phantomdb.frontends.document.expression_base import fail
+from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.values import MISSING, Document, order_key
 
 SortSpecification = Mapping[str, Any] | Iterable[tuple[str, Any]]
@@ -75,6 +76,17 @@ def compile_sort_key(specification: SortSpecification) -> Callable[[Document], A
 def compile_sort(specification: SortSpecification) -> Callable[[Iterable[Document]], list[Document]]:
     key = compile_sort_key(specification)
     return lambda documents: sorted(documents, key=key)
+
+
+def compile_element_sort(specification: SortSpecification) -> Callable[[list[Any]], list[Any]]:
+    """Sorts the elements of an array, for $push and $sortArray: an array at a path is one value."""
+    fields = sort_fields(specification)
+
+    def key(element: Any) -> list[Any]:
+        found = [get(element, path) if isinstance(element, dict) else None for path, _ in fields]
+        keys = [order_key(None if value is MISSING else value) for value in found]
+        return [key if sign > 0 else Descending(key) for key, (_, sign) in zip(keys, fields, strict=True)]
+    return lambda elements: sorted(elements, key=key)
 
 
 def value_key(document: Any, path: tuple[str, ...], sign: int) -> tuple[Any, ...]:

@@ -133,7 +133,8 @@ def unwind_stage(argument: Any, _context: Context) -> Stage:
                     yield with_index(document, None)
             elif value:
                 for index, item in enumerate(value):
-                    yield with_index(at.change(document, lambda _old, item=item: item), index)   # type: ignore[misc]
+                    yield with_index(at.change(document, lambda _old, item=item: item),   # type: ignore[misc]
+                                     values.long(index))
             elif keeps_empty:
                 yield with_index(at.change(document, lambda _old: MISSING), None)
     return run

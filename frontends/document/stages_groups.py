@@ -51,13 +51,20 @@ class Gatherer:
         return document
 
 
+def _with_null(key: Any) -> Any:
+    """A key with several fields leaves missing ones out. One with a single field has null instead, as in MongoDB."""
+    if not isinstance(key, Mapping) or len(key) != 1 or str(next(iter(key))).startswith("$"):
+        return key
+    return {name: {"$ifNull": [item, None]} for name, item in key.items()}
+
+
 @stage("$group")
 def group_stage(argument: Any, context: Context) -> Stage:
     if not isinstance(argument, Mapping):
         raise fail(15947, "a group's fields must be specified in an object")
     if "_id" not in argument:
         raise fail(15955, "a group specification must include an _id")
-    group_by = compile_evaluate(argument["_id"], context.variables)
+    group_by = compile_evaluate(_with_null(argument["_id"]), context.variables)
     gatherer = Gatherer({name: item for name, item in argument.items() if name != "_id"}, context)
 
     least_bytes, most_bytes = GROUP_BYTES * (1 + len(gatherer.accumulators)), context.workspace.memory_bytes

@@ -36,12 +36,9 @@ def equality(path: str, wanted: list[Any]) -> Mapping[str, Any]:
 
 
 def local_values(document: Document, steps: tuple[str, ...]) -> list[Any]:
-    """The values to look up for a local field: an array gives each of its elements."""
-    wanted: list[Any] = []
-    for value in path_values(document, steps):
-        if not isinstance(value, Empty):
-            wanted.append(None if value is MISSING else value)
-    return wanted
+    """The values to look up for a local field: an array gives each of its elements. Without any it is null."""
+    return [value for value in path_values(document, steps)
+            if value is not MISSING and not isinstance(value, Empty)] or [None]
 
 
 def _check_texts(stage_name: str, argument: Mapping[str, Any], keys: tuple[str, ...]) -> None:
@@ -81,8 +78,6 @@ def lookup_stage(argument: Any, context: Context) -> Stage:
         if find is None:
             return ()
         wanted = local_values(document, steps)
-        if not wanted:
-            return ()
         filter_ = equality(str(foreign), wanted)
         if hashed is not None and hashed.is_whole and hashed.serves(wanted):
             return hashed.find(wanted, filter_)
@@ -174,7 +169,7 @@ def graph_lookup_stage(argument: Any, context: Context) -> Stage:
                 key = order_key(document.get("_id"))
                 if key in by_id:
                     continue
-                by_id[key] = {**document, depth_field: depth} if depth_field else document
+                by_id[key] = {**document, depth_field: values.long(depth)} if depth_field else document
                 for value in _spread(get_path(document, origin)):
                     following.setdefault(order_key(value), value)
             wanted = [value for key, value in following.items() if key not in asked]

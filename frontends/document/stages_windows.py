@@ -126,6 +126,8 @@ def _shifted(value: Any, bound: Any, unit: str | None) -> Any:
 def _accumulating(name: str, argument: Any, window: Mapping[str, Any] | None, output: Output) -> Compute:
     accumulator = compile_accumulator({name: argument}, output.context.variables, output.context.variables)
     frames = compile_frames(window, output)
+    # MongoDB gives a moving sum of longs as an int where it fits.
+    is_narrowed = name == "$sum" and window and window.get("documents", window.get("range"))[0] != UNBOUNDED
 
     def compute(rows: Rows) -> list[Any]:
         adds = [accumulator.evaluate(row, output.context.scope(row)) for row in rows]
@@ -141,7 +143,7 @@ def _accumulating(name: str, argument: Any, window: Mapping[str, Any] | None, ou
                 state.add(value)
             done, last = end if start == 0 else done, (start, end)
             results.append(state.result())
-        return results
+        return [int(total) if values.is_long(total) else total for total in results] if is_narrowed else results
     return compute
 
 

@@ -293,7 +293,7 @@ class SqlTable(DocumentTable):
     def key(self, identity: Any) -> bytes | None:
         value: Any = _document.decode(values.encode(identity))
         if self.layout.has_hidden_key:
-            return self.layout.hidden_row_key(value) if type(value) is int else None
+            return self.layout.hidden_row_key(value) if type(value) in (int, values.Int64) else None
         names = [self.names[position] for position in self._key_positions]
         members = value if len(names) > 1 else {names[0]: value}
         if not isinstance(members, dict) or members.keys() != set(names):

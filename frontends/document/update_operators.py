@@ -19,7 +19,7 @@ from phantomdb.frontends.document.expressions_numbers import combine
 from phantomdb.frontends.document.filters import compile_filter
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.paths import Change
-from phantomdb.frontends.document.sorting import compile_sort, direction
+from phantomdb.frontends.document.sorting import compile_element_sort, direction
 from phantomdb.frontends.document.values import MISSING, order_key, stored
 
 
@@ -27,6 +27,7 @@ from phantomdb.frontends.document.values import MISSING, order_key, stored
 class Operation:
     change: Change
     creates: bool = True                 # whether it creates a missing path
+    is_lenient: bool = False             # whether its path may lead into a value without fields
 
 
 def set_(_path: str, value: Any) -> Operation:
@@ -35,7 +36,7 @@ def set_(_path: str, value: Any) -> Operation:
 
 
 def unset(_path: str, _value: Any) -> Operation:
-    return Operation(lambda _old: MISSING, creates=False)
+    return Operation(lambda _old: MISSING, creates=False, is_lenient=True)
 
 
 def _number(name: str, path: str, operand: Any) -> Any:
@@ -59,7 +60,7 @@ def _arithmetic(name: str, path: str, value: Any, function: Callable[[Any, Any],
             new = function(old, amount)
             if not -1 << 63 <= new < 1 << 63:
                 raise BadValue(f"Failed to apply {name} operations to current value ((NumberLong){old}) of '{path}'")
-            return new
+            return values.widened(new, old, amount)
         return combine(function, old, amount)
     return Operation(change)
 
@@ -173,7 +174,7 @@ def _push_order(specification: Any) -> Callable[[list[Any]], list[Any]]:
         raise BadValue("The $sort pattern is empty when it should be a set of fields.")
     if any(whole(sign) not in (1, -1) for sign in specification.values()):
         raise BadValue("The $sort element value must be either 1 or -1")
-    return compile_sort(specification)
+    return compile_element_sort(specification)
 
 
 def add_to_set(path: str, value: Any) -> Operation:
@@ -268,7 +269,7 @@ def bit(path: str, value: Any) -> Operation:
                            f"{values.type_name(old)}")
         for name, operand in value.items():
             new = new & operand if name == "and" else new | operand if name == "or" else new ^ operand
-        return new
+        return values.widened(new, old, *value.values())
     return Operation(change)
 
 

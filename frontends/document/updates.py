@@ -177,8 +177,8 @@ class QuickUpdate(Update):
         value = self._value
         if self._is_sum:
             old: Any = inner.get(last)
-            if type(old) is not type(value) or (type(old) is int and not -1 << 62 < old < 1 << 62) or (
-                    type(value) is int and not -1 << 62 < value < 1 << 62):
+            if type(old) is not type(value) or (type(old) is int and not (
+                    -1 << 31 <= old < 1 << 31 and -1 << 31 <= value < 1 << 31)):     # longs have rules of their own
                 return self._by_operators(document, position, is_insert)
             value = old + value
         inner[last] = value
@@ -219,8 +219,7 @@ class OperatorUpdate(Update):
                     steps.append(self._rename(path, value))
                     continue
                 operation, names = OPERATORS[operator](path, value), tuple(path.split("."))
-                steps.append(_Step(path, names, operation, Route(names, self.chosen, operation.creates),
-                                   operator == "$setOnInsert"))
+                steps.append(_Step(path, names, operation, self._route(names, operation), operator == "$setOnInsert"))
         for name in self.chosen:
             if name not in used:
                 raise FailedToParse(f"The array filter for identifier '{name}' was not used in the update")
@@ -230,6 +229,9 @@ class OperatorUpdate(Update):
                            for path in ([step.path, ".".join(step.source)] if step.source else [step.path]))
         self.needs_position = any("$" in step.steps for step in self.steps)
         self.has_elements = any(name.startswith("$") for step in self.steps for name in step.steps)
+
+    def _route(self, names: tuple[str, ...], operation: Operation) -> Route:
+        return Route(names, self.chosen, operation.creates, operation.is_lenient)
 
     def _check_path(self, path: str) -> list[str]:
         """The names of array filters in a path."""
@@ -262,8 +264,9 @@ class OperatorUpdate(Update):
         if not isinstance(target, str):
             raise BadValue(f"The 'to' field for $rename must be a string: {source}: {target!r:.60}")
         self._check_path(target)
-        if source == target:
-            raise BadValue(f"The source and target field for $rename must differ: {source}: \"{target}\"")
+        if f"{source}.".startswith(f"{target}.") or target.startswith(f"{source}."):
+            raise BadValue(f"The source and target field for $rename must differ, and must not be on the same path: "
+                           f"{source}: \"{target}\"")
         steps = [tuple(path.split(".")) for path in (source, target)]
         for path, path_steps in zip((source, target), steps, strict=True):
             if any(step.startswith("$") for step in path_steps):
@@ -275,9 +278,9 @@ class OperatorUpdate(Update):
         if self.has_elements:
             routes = self._routes(document, position)
         for step, (route, picked) in zip(self.steps, routes, strict=True):
-            if step.is_only_insert and not is_insert:
-                continue
-            if step.source is not None:
+            if step.is_only_insert and not is_insert:        # it changes nothing, but its arrays must exist
+                Route(route.steps, self.chosen, False, True).change(document, lambda old: old, picked)
+            elif step.source is not None:
                 document = self._renamed(document, step.source, step.steps)
             else:
                 document = route.change(document, step.operation.change, picked)
@@ -292,21 +295,22 @@ class OperatorUpdate(Update):
                 if position is None or position < 0:
                     raise BadValue("The positional operator did not find the match needed from the query.")
                 names = tuple(str(position) if name == "$" else name for name in step.steps)
-                route = Route(names, self.chosen, step.operation.creates)
+                route = self._route(names, step.operation)
             routes.append((route, route.picked(document)))
         if len(routes) > 1:
             _check_conflicts(path for route, picked in routes for path in route.paths(picked))
         return routes
 
     def _renamed(self, document: Document, source: tuple[str, ...], target: tuple[str, ...]) -> Document:
+        value = get(document, source)
+        if value is MISSING:
+            unchanged: Document = Route(source, {}, False).change(document, lambda old: old)     # PathNotViable
+            return unchanged
         for steps, role in ((source, "source"), (target, "destination")):
             for length in range(1, len(steps)):
                 if isinstance(get(document, steps[:length]), list):
                     raise BadValue(f"The {role} field cannot be an array element, '{'.'.join(steps)}' in doc has an "
                                    f"array field called '{steps[length - 1]}'")
-        value = get(document, source)
-        if value is MISSING:
-            return document
         document = Route(source, {}, False).change(document, lambda _old: MISSING)
         changed: Document = Route(target, {}, True).change(document, lambda _old: value)
         return changed

@@ -2,6 +2,7 @@
 
     stored                  as documents have it                     MongoDB's type
     int                     int                                      int if it fits 32 bits, else long
+    int, padded             bson.Int64 that would fit 32 bits        long
     decimal                 bson.Decimal128; SQL: decimal.Decimal    decimal
     timestamptz             datetime without a zone, in UTC,         date
                             whole milliseconds when written here
@@ -29,7 +30,8 @@ from phantomdb.core.values import Interval, Kind
 
 __all__ = ["DECIMAL_CONTEXT", "MISSING", "Binary", "Code", "Decimal128", "Document", "Int64", "InvalidDocument",
            "MaxKey", "MinKey", "Missing", "ObjectId", "Regex", "Timestamp", "decode", "decode_value", "encode", "equal",
-           "is_number", "number_of", "order_key", "pack", "stored", "to_decimal", "type_name"]
+           "is_long", "is_number", "long", "number_of", "order_key", "pack", "stored", "to_decimal", "type_name",
+           "widened"]
 
 Document = dict[str, Any]
 DECIMAL_CONTEXT: Context = create_decimal128_context()
@@ -135,10 +137,10 @@ _objects.register_document_classes(
     {ObjectId: lambda value: (Kind.OBJECT_ID, value.binary), Regex: _write_regex, re.Pattern: _write_regex,
      MinKey: lambda _: (Kind.MIN_KEY, b""), MaxKey: lambda _: (Kind.MAX_KEY, b""), Binary: _write_binary,
      Timestamp: lambda value: (Kind.BSON_TIMESTAMP, (value.time << 32 | value.inc).to_bytes(8, "little")),
-     Code: _write_code, Decimal128: _write_decimal},
+     Int64: lambda _: (Kind.INT, b""), Code: _write_code, Decimal128: _write_decimal},
     {Kind.OBJECT_ID: _sized(12, ObjectId), Kind.REGEX: _read_regex, Kind.MIN_KEY: _sized(0, lambda _: MinKey()),
      Kind.MAX_KEY: _sized(0, lambda _: MaxKey()), Kind.BSON_TIMESTAMP: _sized(8, _read_timestamp),
-     Kind.BINARY: _read_binary, Kind.CODE: lambda payload: Code(_text(payload)),
+     Kind.INT: Int64, Kind.BINARY: _read_binary, Kind.CODE: lambda payload: Code(_text(payload)),
      Kind.DECIMAL: lambda text: Decimal128(DECIMAL_CONTEXT.create_decimal(text))}, InvalidDocument, _own)
 
 
@@ -197,6 +199,20 @@ def is_number(value: object) -> bool:
     return isinstance(value, int | float | Decimal128 | Decimal) and not isinstance(value, bool)
 
 
+def is_long(value: object) -> bool:
+    return isinstance(value, Int64) or (type(value) is int and not -1 << 31 <= value < 1 << 31)
+
+
+def long(number: int) -> int:
+    """A number of at most 64 bits as a long."""
+    return Int64(number) if -1 << 31 <= number < 1 << 31 else number
+
+
+def widened(result: Any, *operands: Any) -> Any:
+    """The result of arithmetic: a whole number is a long if an operand is one."""
+    return long(result) if type(result) is int and any(map(is_long, operands)) else result
+
+
 def number_of(value: Any) -> Any:
     """A number as one of Python's own classes: int, float or Decimal."""
     return value.to_decimal() if isinstance(value, Decimal128) else value
@@ -206,7 +222,7 @@ def to_decimal(value: Any) -> Decimal:
     """A number as a Decimal with as many digits as in MongoDB: 15 for a float."""
     number = number_of(value)
     if isinstance(number, float):
-        return DECIMAL_CONTEXT.create_decimal(f"{number:.14e}" if number else 0)
+        return DECIMAL_CONTEXT.create_decimal(f"{number:.14e}" if number else f"{number:.0f}")
     return DECIMAL_CONTEXT.create_decimal(number)
 
 
@@ -224,7 +240,7 @@ def order_key(value: Any) -> tuple[Any, ...]:
     class_ = type(value)
     if class_ is str:
         return (_TEXT, value)                              # by code point, as bytes of UTF-8 are
-    if class_ is int:
+    if class_ is int or class_ is Int64:
         return (_NUMBER, 1, value)
     if class_ is float:
         return (_NUMBER, 1, value) if value == value else (_NUMBER, 0)

@@ -112,6 +112,8 @@ def _foreign(value: Any) -> Any:
     """JSON for values that only documents have, such as ObjectIds."""
     if value is JSON_NULL:
         return None
+    if isinstance(value, int):                               # a long
+        return int(value)
     return value.pattern if hasattr(value, "pattern") else str(value)
 
 

@@ -10,7 +10,7 @@ from uuid import UUID
 
 import mongomock
 import pytest
-from bson import Code, Decimal128, ObjectId, Regex, Timestamp
+from bson import Code, Decimal128, Int64, ObjectId, Regex, Timestamp
 from document_values import BSON_LEAVES, NUMBERS, documents
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -51,8 +51,8 @@ CASES: list[tuple[Any, Any]] = [
     ("$a", 2),
     ("$nope", MISSING),
     ("$o.x.y", 1),
-    ("$items.x", [1, 2, [9]]),
-    ("$items.y.z", [[1], []]),
+    ("$items.x", [1, 2]),
+    ("$items.y.z", [[1]]),
     ("$b.0", []),
     ("$$ROOT.a", 2),
     ("$$CURRENT.a", 2),
@@ -103,7 +103,7 @@ CASES: list[tuple[Any, Any]] = [
     ({"$round": [Decimal128("2.345"), 2]}, Decimal128("2.34")),
     ({"$sqrt": 25}, 5.0),
     ({"$subtract": [5, 2.5]}, 2.5),
-    ({"$subtract": ["$d", day(2024, 2, 29)]}, 47_107_123),
+    ({"$subtract": ["$d", day(2024, 2, 29)]}, Int64(47_107_123)),
     ({"$subtract": ["$d", 1000]}, day(2024, 2, 29, 13, 5, 6, 123_000)),
     ({"$trunc": [-2.7]}, -2.0),
     ({"$trunc": [1234.5678, 2]}, 1234.56),
@@ -312,10 +312,10 @@ CASES: list[tuple[Any, Any]] = [
         {"$dateAdd": {"startDate": day(2021, 3, 13, 17), "unit": "hour", "amount": 24, "timezone": "America/New_York"}},
         day(2021, 3, 14, 17),
     ),
-    ({"$dateDiff": {"startDate": day(2011, 1, 31), "endDate": day(2011, 2, 1), "unit": "month"}}, 1),
-    ({"$dateDiff": {"startDate": day(2021, 1, 1), "endDate": day(2020, 12, 31), "unit": "year"}}, -1),
-    ({"$dateDiff": {"startDate": day(2021, 1, 2), "endDate": day(2021, 1, 4), "unit": "week"}}, 1),
-    ({"$dateDiff": {"startDate": day(2021, 1, 3), "endDate": day(2021, 1, 9), "unit": "week"}}, 0),
+    ({"$dateDiff": {"startDate": day(2011, 1, 31), "endDate": day(2011, 2, 1), "unit": "month"}}, Int64(1)),
+    ({"$dateDiff": {"startDate": day(2021, 1, 1), "endDate": day(2020, 12, 31), "unit": "year"}}, Int64(-1)),
+    ({"$dateDiff": {"startDate": day(2021, 1, 2), "endDate": day(2021, 1, 4), "unit": "week"}}, Int64(1)),
+    ({"$dateDiff": {"startDate": day(2021, 1, 3), "endDate": day(2021, 1, 9), "unit": "week"}}, Int64(0)),
     (
         {
             "$dateDiff": {
@@ -325,9 +325,9 @@ CASES: list[tuple[Any, Any]] = [
                 "startOfWeek": "monday",
             }
         },
-        1,
+        Int64(1),
     ),
-    ({"$dateDiff": {"startDate": day(2021, 1, 3, 1, 59), "endDate": day(2021, 1, 3, 2), "unit": "hour"}}, 1),
+    ({"$dateDiff": {"startDate": day(2021, 1, 3, 1, 59), "endDate": day(2021, 1, 3, 2), "unit": "hour"}}, Int64(1)),
     (
         {
             "$dateDiff": {
@@ -337,7 +337,7 @@ CASES: list[tuple[Any, Any]] = [
                 "timezone": "+0200",
             }
         },
-        0,
+        Int64(0),
     ),
     ({"$dateTrunc": {"date": "$d", "unit": "hour"}}, day(2024, 2, 29, 13)),
     ({"$dateTrunc": {"date": "$d", "unit": "week", "startOfWeek": "Monday"}}, day(2024, 2, 26)),
@@ -366,7 +366,7 @@ CASES: list[tuple[Any, Any]] = [
                 "timezone": "America/New_York",
             }
         },
-        1,
+        Int64(1),
     ),
     # types
     ({"$type": "$nope"}, "missing"),
@@ -399,8 +399,8 @@ CASES: list[tuple[Any, Any]] = [
     ({"$binarySize": "été"}, 5),
     ({"$binarySize": b"abc"}, 3),
     ({"$bsonSize": {"a": 1}}, 12),
-    ({"$tsSecond": "$ts"}, 1637688118),
-    ({"$tsIncrement": "$ts"}, 3),
+    ({"$tsSecond": "$ts"}, Int64(1637688118)),
+    ({"$tsIncrement": "$ts"}, Int64(3)),
     # accumulators
     ({"$sum": "$b"}, 6),
     ({"$sum": ["$a", "$s", 5]}, 7),

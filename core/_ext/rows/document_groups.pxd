@@ -10,6 +10,7 @@ cdef struct GroupState:              # what one accumulator has gathered
     double real
     int64_t count                    # of numbers
     bint is_real
+    bint is_long                     # one of the numbers is
 
 cdef class Grouping:
     cdef FieldPath key_path

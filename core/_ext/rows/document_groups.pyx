@@ -61,7 +61,10 @@ cdef class Grouping:
             if kind == VALUE_DECIMAL or not is_scalar(kind):
                 raise ValueError("a key of a group is not compared by its bytes")
             key = PyBytes_FromStringAndSize(p, value_size)
-            if kind == VALUE_FLOAT:                         # 1.0 is 1
+            if kind == VALUE_INT and value_size == 1 + 8:   # it may be a padded long
+                checked(int_get(p + 1, value_size - 1, &number))
+                key = document_encode(number)
+            elif kind == VALUE_FLOAT:                       # 1.0 is 1
                 checked(float_get(p + 1, value_size - 1, &real))
                 if not -9007199254740992.0 < real < 9007199254740992.0:
                     raise ValueError("a key of a group is not compared by its bytes")
@@ -87,6 +90,7 @@ cdef class Grouping:
                 raise ValueError("a decimal in a sum")
             if kind == VALUE_INT:
                 checked(int_get(p + 1, value_size - 1, &number))
+                state[i].is_long |= value_size > 1 + 4
                 if state[i].is_real:
                     state[i].real += number
                 elif -(1 << 62) < number < (1 << 62) and -(1 << 62) < state[i].whole < (1 << 62):
@@ -104,13 +108,13 @@ cdef class Grouping:
         return 0
 
     def groups(self):
-        """(encoded key, sum and count of each accumulator) of each group, in the order in which they came."""
+        """(encoded key, (sum, count, whether it has a long) of each accumulator) of each group, as they came."""
         cdef GroupState *state = <GroupState *> self.states.data
         cdef list groups = [], sums
         for key in self.keys:
             sums = []
             for _ in self.paths:
-                sums.append((state.real if state.is_real else state.whole, state.count))
+                sums.append((state.real if state.is_real else state.whole, state.count, state.is_long))
                 state += 1
             groups.append((key, sums))
         return groups

@@ -4,15 +4,15 @@
     t | index | value ... | row key           -> (empty); a unique one: t | index | value ... -> row key
     t | index | FF or 00 | row key            -> (empty)   of a document with an array at an indexed path
 
-An _id that its key cannot restore exactly (a float, a decimal, an object) is also the first member of the object. The
-last kind of entry sorts before or after all values of the first part. It tells whether an index has arrays: without
+An _id that its key cannot restore exactly (a float, a decimal, a long, an object) is also the first member of the object.
+The last kind of entry sorts before or after all values of the first part. It tells whether an index has arrays: without
 any, a range may have two bounds, and the index's order is the order of the documents.
 
 This mirrors core/tables/layout.py and writer.py for flexible tables; tests compare the two. A complex case is refused
 before anything is written, and the caller takes the general path, which raises the errors.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free
 from libc.string cimport memcmp
@@ -22,14 +22,15 @@ from ..storage.block cimport KIND_DELETE, KIND_PUT
 from ..storage.engine cimport Engine
 from ..storage.hashing cimport key_hash
 from ..storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES, key_too_long
+from ..storage.platform cimport get_u64
 from ..storage.scan cimport Row, Scan
 from ..storage.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
 from ..storage.transaction cimport TransactionCore
 from ..storage.write_set cimport write_set_count
 from ..values.document cimport document_append_bson, document_append_fields, document_to_bson, document_to_fields
 from ..values.key_tuple cimport KeyCodec, key_append, key_read
-from ..values.scalars cimport (Buffer, VALUE_ANY, VALUE_DECIMAL, VALUE_FLOAT, buffer_append, buffer_byte, buffer_free,
-                               buffer_init, is_scalar)
+from ..values.scalars cimport (Buffer, VALUE_ANY, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, buffer_append, buffer_byte,
+                               buffer_free, buffer_init, fits_32, is_scalar)
 from .document_index cimport (DocumentIndex, Entries, are_free, delete_entries, entries_count, entries_free,
                               entries_init, entry_at, exchange_entries, fields_of, first_id, gather_entries, identify,
                               put_entries)
@@ -66,6 +67,8 @@ cdef class DocumentRows:
 
     cdef bint keep_id(self, const char *id, size_t size) noexcept:
         cdef int kind = <uint8_t> id[0]
+        if kind == VALUE_INT:                               # a small long is padded (document.pyx)
+            return size == 1 + 8 and fits_32(<int64_t> get_u64(id + 1))
         return kind == VALUE_FLOAT or kind == VALUE_DECIMAL or not is_scalar(kind)
 
     cdef int put_document(self, dict document, Buffer *key, Buffer *record, Buffer *id) except -1:

@@ -28,7 +28,7 @@ from ..values.document cimport (Container, MAX_DOCUMENT_DEPTH, container_find, c
 from ..values.document_order cimport document_class, document_compare
 from ..values.scalars cimport (Buffer, DECIMAL_NAN, DECIMAL_NEGATIVE, Number, VALUE_ARRAY, VALUE_BINARY, VALUE_BYTES,
                                VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_JSON, VALUE_NULL, VALUE_TEXT, VALUE_UUID,
-                               buffer_free, buffer_init, fits_32, float_get, int_get, is_scalar, number_get)
+                               buffer_free, buffer_init, float_get, int_get, is_scalar, number_get)
 
 cdef extern from "Python.h":
     object PyUnicode_DecodeUTF8(const char *p, Py_ssize_t size, const char *errors)
@@ -151,10 +151,9 @@ cdef int type_number(const char *p, size_t size) noexcept nogil:
     """MongoDB's number of a type; 20 and 21 for minKey and maxKey."""
     cdef int *numbers = [10, 8, 16, 1, 19, 2, 5, 9, 2, 9, 9, 2, 5, 3, 4, 0, 7, 11, 20, 21, 17, 5, 13]
     cdef int kind = <uint8_t> p[0]
-    cdef int64_t number
     if not is_scalar(kind):
         return 3 if kind & 15 == VALUE_JSON else 4
-    if kind == VALUE_INT and int_get(p + 1, size - 1, &number) == 0 and not fits_32(number):
+    if kind == VALUE_INT and size > 1 + 4:                  # a long, by its value or its padding (document.pyx)
         return 18
     return numbers[kind]
 

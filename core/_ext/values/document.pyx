@@ -6,6 +6,8 @@
 An end is the offset at which a piece ends, 1, 2 or 4 bytes wide, so any piece is found in constant time. Names keep
 their order and are searched linearly. Elements carry their own kinds, which is why JSON, arrays and the fields of
 flexible tables are all documents. An int of more than 64 bits is stored as a decimal.
+
+A long of BSON that would fit 32 bits is an int with all 8 bytes. Whoever does not care reads it like any other int.
 """
 import decimal as _decimal
 
@@ -14,6 +16,7 @@ from libc.stddef cimport size_t
 from libc.string cimport memchr, memcmp, memcpy, memmove
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from cpython.long cimport PyLong_CheckExact
 
 from ..storage.keys cimport Input, input_close, input_open
 from ..storage.platform cimport get_u16, get_u32, get_u64, put_u16, put_u32
@@ -24,14 +27,15 @@ from .scalars cimport (BSON_TIMESTAMP_BYTES, Buffer, DECIMAL_NEGATIVE, VALUE_ARR
                        VALUE_BSON_TIMESTAMP, VALUE_BYTES, VALUE_CODE, VALUE_DECIMAL, VALUE_INT, VALUE_JSON,
                        VALUE_MAX_KEY, VALUE_MIN_KEY, VALUE_NULL, VALUE_REGEX, VALUE_TEXT, VALUE_TIMESTAMP,
                        VALUE_TIMESTAMPTZ, VALUE_UUID, buffer_append, buffer_byte, buffer_free, buffer_init,
-                       buffer_reserve, digits_append, float_get, int_append, int_get, is_scalar, is_utf8, moment_text,
-                       number_parse, number_text)
+                       buffer_reserve, digits_append, fits_32, float_get, int_append, int_get, int_put, is_scalar,
+                       is_utf8, moment_text, number_parse, number_text)
 
 cdef object _Decimal = _decimal.Decimal
 
 cdef enum:
     STACK_BYTES = 1024
     STACK_ENDS = 64
+    LONG_BYTES = 8
     WIDTH_SHIFT = 4                  # of the first byte of a container
 
 
@@ -162,6 +166,13 @@ cdef int put_moment(object value, Buffer *out) except -1:
     return checked(int_append(out, moment))
 
 
+cdef int put_long(int64_t number, Buffer *out) except -1:
+    checked(buffer_reserve(out, LONG_BYTES))
+    cdef int size = int_put(out.data + out.size, number)
+    out.size += LONG_BYTES if fits_32(number) else size
+    return 0
+
+
 cdef int put_registered(object value, Buffer *out) except -1:
     """0: it is not of a registered class."""
     cdef object written = registered_value(value), payload
@@ -206,6 +217,8 @@ cdef int put_value(object value, Buffer *out, Buffer *ends, int depth, bint is_b
         if is_bson and (kind == VALUE_TIMESTAMP or kind == VALUE_TIMESTAMPTZ):
             return put_moment(value, out)
         checked(buffer_byte(out, kind))
+        if kind == VALUE_INT and not PyLong_CheckExact(value) and registered_value(value) is not None:
+            return put_long(value, out)
         return 0 if kind == VALUE_NULL else scalar_append(kind, value, out)
     if depth == MAX_DOCUMENT_DEPTH:
         return too_deep()
@@ -298,6 +311,8 @@ cdef object get_value(const char *p, size_t size, int depth, bint is_bson):
     if is_scalar(kind):
         if is_bson and (kind == VALUE_DECIMAL or kind == VALUE_TIMESTAMPTZ):
             return get_bson_scalar(kind, p + 1, size - 1)
+        if kind == VALUE_INT and size == 1 + LONG_BYTES and fits_32(<int64_t> get_u64(p + 1)):
+            return registered_to_python(kind, <int64_t> get_u64(p + 1))
         return scalar_to_python(kind, p + 1, size - 1)
     checked(container_open(p, size, &container))
     if depth == MAX_DOCUMENT_DEPTH:

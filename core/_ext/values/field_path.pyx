@@ -11,24 +11,27 @@ from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 
+from ..storage.platform cimport get_u64
 from ..storage.status cimport CORRUPTION, NO_OFFSET, fail
-from .document cimport Container, container_find, container_open
+from .document cimport Container, container_find, container_open, container_piece
 from .objects cimport text_utf8
 from .record cimport FIELD_NULL, FIELD_VALUE
 from .scalars cimport (Buffer, DECIMAL_NEGATIVE, DECIMAL_SCALE_BIAS, Number, VALUE_ANY, VALUE_ARRAY, VALUE_BOOL,
                        VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_JSON, VALUE_NULL, buffer_byte, buffer_free,
-                       buffer_init, float_append, int_append, int_get, is_scalar, number_get)
+                       buffer_init, fits_32, float_append, int_append, int_get, int_size, is_scalar, number_get)
 
 cdef enum:
     FLOAT_DIGITS = 15                # the most digits of a decimal that survive a round trip through a float
     FLOAT_POWER = 22                 # the greatest power of ten that a float holds exactly
     NUMBER_STACK_BYTES = 64
+    READING_LONG = 3                 # extends Reading: an int column takes longs; a bool column tells which are
 
 cdef int64_t MAX_FLOAT_INT = 1 << 53
 
 EQUAL = READING_EQUAL
 EXACT = READING_EXACT
 NUMBER = READING_NUMBER
+LONG = READING_LONG
 
 
 class FieldMismatch(Exception):
@@ -60,6 +63,23 @@ cdef class FieldPath:
         free(self.reader.steps)
 
 
+cdef inline bint is_small_long(const char *p, size_t size) noexcept nogil:
+    """Whether a value is a long of BSON that would fit 32 bits (document.pyx)."""
+    return size == 1 + 8 and <uint8_t> p[0] == VALUE_INT and fits_32(<int64_t> get_u64(p + 1))
+
+
+cdef int without_small_longs(const Container *array) noexcept nogil:
+    cdef const char *p
+    cdef size_t size
+    cdef uint64_t i
+    cdef int status
+    for i in range(array.piece_count):
+        status = container_piece(array, i, &p, &size)
+        if status < 0 or is_small_long(p, size):
+            return status if status < 0 else FIELD_OTHER
+    return FIELD_VALUE
+
+
 cdef int path_find(const PathReader *path, const char *p, size_t size, const char **value, size_t *value_size,
                    Buffer *scratch) noexcept nogil:
     cdef Container container
@@ -89,13 +109,21 @@ cdef int path_find(const PathReader *path, const char *p, size_t size, const cha
         if is_scalar(<uint8_t> kind):
             return FIELD_OTHER
         status = container_open(p, size, &container)
-        return status if status < 0 else FIELD_VALUE if container.kind == VALUE_ARRAY else FIELD_OTHER
+        if status < 0 or container.kind != VALUE_ARRAY:
+            return status if status < 0 else FIELD_OTHER
+        return FIELD_VALUE if path.reading == READING_EQUAL else without_small_longs(&container)
+    if is_small_long(p, size):
+        if path.reading == READING_EXACT or path.reading == READING_NUMBER:
+            return FIELD_OTHER
+        if path.kind == VALUE_INT:                           # as a record has it: equal numbers are equal bytes
+            value[0], value_size[0] = p + 1, int_size(<int64_t> get_u64(p + 1))
+            return FIELD_VALUE
     value[0], value_size[0] = p + 1, size - 1
-    if path.reading == READING_NUMBER and path.kind == VALUE_BOOL:
-        if kind != VALUE_INT and kind != VALUE_FLOAT:
+    if path.reading >= READING_NUMBER and path.kind == VALUE_BOOL:
+        if kind != VALUE_INT and (kind != VALUE_FLOAT or path.reading == READING_LONG):
             return FIELD_OTHER
         scratch.size = 0
-        status = int_append(scratch, kind == VALUE_INT)
+        status = int_append(scratch, size > 1 + 4 if path.reading == READING_LONG else kind == VALUE_INT)
         value[0], value_size[0] = scratch.data, scratch.size
         return status if status < 0 else FIELD_VALUE
     if kind == path.kind:

@@ -14,6 +14,7 @@ from phantomdb.core.query.functions import long_arrays
 from phantomdb.core.query.functions.forms import fast
 from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.registry import Like, Volatility
+from phantomdb.core.query.values.dynamic_types import is_small_long
 from phantomdb.core.query.values.field_values import MAX_FLOAT_INT, short_float
 from phantomdb.core.query.values.json import read_json
 from phantomdb.core.query.values.ordering import any_key
@@ -44,6 +45,8 @@ def _set_fields(document: dict[str, Any] | None, *pairs: Any) -> dict[str, Any]:
         else:
             if value is None:
                 node.pop(path[-1], None)
+            elif type(value) is int and is_small_long(old := node.get(path[-1])):        # SQL has one kind of integer
+                node[path[-1]] = type(old)(value)
             else:
                 node[path[-1]] = None if value is JSON_NULL else value
     return changed

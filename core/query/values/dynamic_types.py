@@ -10,10 +10,15 @@ from phantomdb.core.values import (
 )
 
 
+def is_small_long(value: object) -> bool:
+    """Whether it is a bson.Int64 that would fit 32 bits. Documents keep it apart from an int; to SQL it is one."""
+    return type(value).__name__ == "Int64" and isinstance(value, int) and -1 << 31 <= value < 1 << 31
+
+
 def type_of(value: Any) -> Type:
     """The type of a value in a flexible table, which no column declares."""
-    if isinstance(value, int) and not isinstance(value, bool) and not -2**63 <= value < 2**63:
-        return NUMERIC
+    if isinstance(value, int) and not isinstance(value, bool):
+        return _TYPES[int] if -2**63 <= value < 2**63 else NUMERIC
     if isinstance(value, datetime.datetime):
         return TIMESTAMP if value.tzinfo is None else TIMESTAMPTZ
     if isinstance(value, datetime.date):

@@ -6,7 +6,8 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.core._ext.values.field_path import EQUAL, EXACT, NUMBER, FieldMismatch
+from phantomdb.core._ext.values.field_path import EQUAL, EXACT, LONG, NUMBER, FieldMismatch
+from phantomdb.core.query.values.dynamic_types import is_small_long
 from phantomdb.core.values import JSON_NULL, Kind, Type, class_of
 
 MAX_FLOAT_INT = 1 << 53
@@ -32,6 +33,14 @@ def field_reader(path: Sequence[str], type_: Type, reading: int = EQUAL) -> Call
 
 
 def _typed(value: Any, kind: Kind, class_: type | None, label: tuple[str, ...], reading: int) -> Any:
+    if reading == LONG and kind is Kind.BOOL:
+        if type(value) is not int and not is_small_long(value):
+            raise FieldMismatch(label)
+        return type(value) is not int or not -1 << 31 <= value < 1 << 31
+    if reading in (EQUAL, LONG):
+        value = int(value) if is_small_long(value) else value
+    elif isinstance(value, list) and any(map(is_small_long, value)):
+        raise FieldMismatch(label)
     if reading == NUMBER and kind is Kind.BOOL:
         if type(value) not in (int, float):
             raise FieldMismatch(label)

@@ -79,7 +79,8 @@ def _watch(context: Context, command: Command, pipeline: list[Any], options: dic
     else:
         events = context.documents.watch(pipeline[1:], is_everywhere=is_everywhere, **arguments)
         command.value = "$cmd.aggregate"
-    cursor = ChangeCursor(events, f"{command.database}.{command.value}", context.session.user)
+    cursor = ChangeCursor(events, f"{command.database}.{command.value}", context.session.user,
+                          context.session.engine.store.term)
     try:
         batch = cursor.batch(0)
         return context.keep(command, cursor, batch)

@@ -20,7 +20,6 @@ from phantomdb.frontends.document.watching import now
 from phantomdb.frontends.document.wire import changes, collections, definitions, many, profile, server
 from phantomdb.frontends.document.wire.command import Command, session_of
 from phantomdb.frontends.document.wire.context import Context
-from phantomdb.frontends.document.wire.cursors import ChangeCursor
 from phantomdb.frontends.document.wire.failures import AuthenticationFailed, CommandNotFound, failure
 from phantomdb.frontends.document.wire.messages import Request, answer, has_message, heartbeat, requests
 from phantomdb.frontends.document.wire.shared import Shared
@@ -154,19 +153,11 @@ class DocumentConnection:
             return self._run_once(session, context, command, run, command.number)
 
     def _require_leader(self, context: Context, command: Command) -> None:
-        """NotLeader, unless this node leads or a follower may answer. A cursor has its snapshot and goes on wherever it
-        is, but a change stream would fall silent on a node that is cut off: its client resumes it at the leader."""
-        cursors = context.shared.cursors
+        """NotLeader, unless this node leads or a follower may answer. A cursor goes on at the node that has it."""
         numbers = [command.value] if command.name == "getMore" else (
             command.peek("cursors") or [] if command.name == "killCursors" else [])
-        cursor = cursors.get(numbers[0]) if numbers else None
-        if cursor is not None and not (isinstance(cursor, ChangeCursor) and command.name == "getMore"):
-            return
-        try:
+        if not any(number in context.shared.cursors for number in numbers):
             self._node.require(reads_anywhere=command.takes_follower and _only_reads(command))
-        except NotLeader:
-            cursors.kill(lambda _, other: other is cursor and other.user == context.session.user)
-            raise
 
     def _start(self, run: Run, context: Context, command: Command) -> Document:
         session = context.session

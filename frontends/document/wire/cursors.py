@@ -14,9 +14,11 @@ from phantomdb.frontends.document.wire.messages import sendable, with_array
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
+    from phantomdb.core.storage.term import Term
     from phantomdb.frontends.document.watching import ChangeStream
 
 IDLE_S = 600.0                           # after which an idle cursor is closed, as in MongoDB
+LOOK_S = 0.25                            # between two looks of a waiting change stream whether its node still leads
 BATCH_BYTES = 16 << 20
 FIRST_BATCH = 101                        # documents
 
@@ -60,18 +62,23 @@ class OpenCursor:
 class ChangeCursor(OpenCursor):
     """The cursor of a change stream, which waits for events and ends when its collection is dropped."""
 
-    def __init__(self, events: ChangeStream, namespace: str, user: str) -> None:
+    def __init__(self, events: ChangeStream, namespace: str, user: str, term: Term) -> None:
         super().__init__(events, namespace, user, events.close)
-        self._events = events
+        self._events, self._term = events, term
 
     def batch(self, count: int | None, max_time_ms: int | None = None) -> tuple[list[bytes], dict[str, Any]]:
+        """NotLeader: the node no longer leads. It may be cut off and hear of no more changes, so the client must
+        resume at the leader."""
         events: list[bytes] = []
-        wait_s = 0.0 if count == 0 else 1.0 if max_time_ms is None else max_time_ms / 1000
-        size = 0
-        while len(events) < (FIRST_BATCH if count is None else count) and size < BATCH_BYTES // 2 and (
-                event := self._events._poll(0.0 if events else wait_s)) is not None:
-            events.append(sendable(event))
-            size += len(events[-1])
+        size, deadline = 0, time.monotonic() + (1.0 if max_time_ms is None else max_time_ms / 1000)
+        while len(events) < (FIRST_BATCH if count is None else count) and size < BATCH_BYTES // 2:
+            self._term.require()
+            wait_s = 0.0 if events else min(max(deadline - time.monotonic(), 0.0), LOOK_S)
+            if (event := self._events._poll(wait_s)) is not None:
+                events.append(sendable(event))
+                size += len(events[-1])
+            elif wait_s < LOOK_S or not self._events.alive:
+                break
         self.is_done = not self._events.alive
         return events, {"postBatchResumeToken": self._events.resume_token}
 
@@ -98,8 +105,8 @@ class Cursors:
         self._cursors[number] = cursor
         return number
 
-    def get(self, number: int) -> OpenCursor | None:
-        return self._cursors.get(number)
+    def __contains__(self, number: int) -> bool:
+        return number in self._cursors
 
     def more(self, number: int, user: str, count: int | None, max_time_ms: int | None) -> dict[str, Any]:
         """The next batch of a cursor. CursorNotFound."""

@@ -10,6 +10,7 @@ from phantomdb.core.catalog.dependencies import drop_relations
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
 from phantomdb.frontends.document.filters import compile_filter
+from phantomdb.frontends.document.index_names import ID_INDEX
 from phantomdb.frontends.document.names import schemas
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
@@ -127,6 +128,8 @@ def list_indexes(context: Context, command: Command) -> dict[str, Any]:
     indexes = list(collection.list_indexes())
     if not indexes:
         raise NamespaceNotFound(f"ns does not exist: {command.database}.{command.value}")
+    # The key of a SQL table is its _id. Tools restore a dump only if that index has the usual form.
+    indexes = [{**index, "key": {"_id": 1}} if index["name"] == ID_INDEX else index for index in indexes]
     return context.first_batch(command, iter(indexes), options.get("batchSize"))
 
 

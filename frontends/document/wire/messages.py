@@ -137,7 +137,7 @@ def refused(data: bytes, why: str) -> bytes:
 
 def sendable(document: dict[str, Any]) -> bytes:
     """A document for a batch. DocumentTooLarge: the client would refuse the message, and never learn why."""
-    data = bson.encode(document, codec_options=OPTIONS)
+    data = bson.encode({"": document}, codec_options=OPTIONS)[6:-1]      # at the top, PyMongo would move _id first
     if len(data) > _BATCH_BYTES_MAX:
         raise DocumentTooLarge(f"the document with the _id {document.get('_id')!r:.80} has {len(data)} bytes, more "
                                "than a message holds: leave fields out by a projection, or remove some by an update")

@@ -1,6 +1,8 @@
 """MessagePack: values as bytes and back.
 
 Decoding never allocates more than the message's actual bytes account for, whatever lengths it claims.
+
+Below the fields of a message, a bson.Int64 is an "int 64" even if it is small: any other reader sees a number.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.buffer cimport PyBUF_SIMPLE, PyBuffer_Release, PyObject_GetBuffer
@@ -21,6 +23,7 @@ cdef extern from "Python.h":
     unsigned long long PyLong_AsUnsignedLongLong(object value) except? 0xFFFFFFFFFFFFFFFF
 
 cdef enum:
+    LONG_DEPTH = 2                   # a message is a list, and its fields are at depth 1
     DEPTH_MAX = 500                  # of nested lists and maps
     PREALLOCATED_ITEMS = 64          # a longer list grows as its items are read
     HEAD_BYTES = 9                   # the longest head, or number
@@ -192,6 +195,8 @@ cdef class Codec:
                 self.put(name, out, depth + 1)
                 self.put(item, out, depth + 1)
             return 0
+        elif depth >= LONG_DEPTH and kind.__name__ == "Int64" and -(1 << 63) <= value < 1 << 63:
+            return put_head(out, 0xD3, <int64_t> value, 8)
         other = self.extend(value)
         return put_extension(out, other) if type(other) is Extension else self.put(other, out, depth + 1)
 
@@ -244,7 +249,11 @@ cdef class Codec:
         if first == 0xD2:
             return <int32_t> take_number(p, end, 4)
         if first == 0xD3:
-            return <int64_t> take_number(p, end, 8)
+            number = take_number(p, end, 8)
+            if depth >= LONG_DEPTH and <int64_t> number == <int32_t> number:
+                from bson import Int64
+                return Int64(<int64_t> number)
+            return <int64_t> number
         if 0xD4 <= first <= 0xD8:
             return self.take_extension(p, end, 1 << (first - 0xD4))
         if 0xD9 <= first <= 0xDB:
