@@ -314,7 +314,7 @@ def list_keys(directory: Directory) -> None:
 
 @keys.command("remove")
 def remove_key(directory: Directory, name: KeyName) -> None:
-    """Remove a key, also from a running server. Without any key only this machine may use the database."""
+    """Remove a key, also from a running server. After the last one, nobody gets in over the network."""
     from phantomdb.server.keys import remove
 
     remove(directory, name)

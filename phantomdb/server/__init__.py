@@ -9,8 +9,9 @@
                                                   service.py: run(caller, work)        the only way to the data
                                                           |
                                                           v
-                                                  a thread of a bounded pool, with a core session of its own
+                                                  a thread that has a turn, with a core session of its own
 
+node/ serves the other protocols; all pass one admission/, which has the keys, limits and counters.
 docs/server.md has the routes; /openapi.json describes them for programs.
 """
 from __future__ import annotations

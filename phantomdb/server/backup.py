@@ -35,7 +35,7 @@ async def backup(call: Call[BackupRequest]) -> Response:
         service.require(reads_anywhere=True)
         service.database.checkpoint(body.path, body.since)
 
-    await service.run_here(work)
+    await service.run_here(service.caller(call.request), work)
     return json_response(Backup(body.path), 201)
 
 

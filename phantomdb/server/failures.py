@@ -18,6 +18,7 @@ from phantomdb.core.errors import (
 from phantomdb.core.query.errors import (
     InsufficientPrivilege, LockNotAvailable, OutOfQueryMemory, QueryError, StatementCancelled, StatementTimeout,
 )
+from phantomdb.protocol.errors import Overloaded, Unauthorized
 
 RETRY_AFTER_S = 1
 
@@ -32,10 +33,6 @@ class RequestError(PhantomError):
     def __init__(self, message: str | None = None, *, hint: str | None = None) -> None:
         super().__init__(message)
         self.hint = hint
-
-
-class Unauthorized(RequestError):
-    code, status, advice = "unauthorized", 401, "this server requires a key: Authorization: Bearer KEY"
 
 
 class Forbidden(RequestError):
@@ -71,14 +68,10 @@ class Invalid(RequestError):
     code, status, advice = "invalid_request", 422, "the request does not have the expected form"
 
 
-class Overloaded(RequestError):
-    code, status, retry, advice = "overloaded", 503, True, "too many requests are waiting; try again in a moment"
-
-
 # The first match counts.
 _STATUSES: tuple[tuple[type[PhantomError], int], ...] = (
     (InsufficientPrivilege, 403), (RetryableConflict, 409), (LockNotAvailable, 409), (StatementTimeout, 504),
-    (StatementCancelled, 503),
+    (StatementCancelled, 503), (Unauthorized, 401), (Overloaded, 503),
     (LimitExceeded, 422), (OutOfQueryMemory, 422), (DiskFull, 503), (WritesStopped, 503), (DatabaseClosed, 503),
     (OutOfMemory, 503), (NotLeader, 503), (CommitUnknown, 504))
 

@@ -13,8 +13,8 @@ The GraphQL frontend writes the bytes of the answer. graphql_socket.py serves We
 """
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Iterable
-from contextlib import aclosing
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -37,7 +37,9 @@ if TYPE_CHECKING:
 
 PATH = "/graphql"
 LIST_MAX = 100                           # requests in one batch
+KEEP_ALIVE_S = 12.0                      # of silence in an event stream; proxies close idle connections after 30 to 60
 JSON, RESPONSE, EVENTS = "application/json", "application/graphql-response+json", "text/event-stream"
+_UNBUFFERED = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}      # the second is for nginx
 _MEANT = {"*/*": JSON, "application/*": JSON, JSON: JSON, RESPONSE: RESPONSE, "text/*": EVENTS, EVENTS: EVENTS}
 
 
@@ -50,7 +52,7 @@ class Malformed(RequestError):
 
 
 def routes(service: Service) -> Iterable[BaseRoute]:
-    requests = GraphqlRequests(service.options)
+    requests = GraphqlRequests(service.options, service.limits.request_timeout_s)
 
     async def answer(request: Request) -> Response:
         if request.method == "GET" and "query" not in request.query_params and (
@@ -70,7 +72,7 @@ def routes(service: Service) -> Iterable[BaseRoute]:
             if media_type == EVENTS:
                 request.scope["state"]["is_endless"] = True
                 results = requests.results(begun, service.callers, service.caller(request))
-                return StreamingResponse(_events(results), 200, {"Cache-Control": "no-store"}, EVENTS)
+                return StreamingResponse(_events(results), 200, _UNBUFFERED, EVENTS)
             if isinstance(begun, Subscription):
                 begun.close()
                 raise NotAcceptable
@@ -148,8 +150,18 @@ def answer_type(accept: str) -> str | None:
 
 
 async def _events(results: AsyncGenerator[GraphqlResult, None]) -> AsyncIterator[bytes]:
-    """Our JSON has no line breaks, so each result is one line of data."""
-    async with aclosing(results):
-        async for result in results:
-            yield b"event: next\ndata: " + result.json + b"\n\n"
+    """Our JSON has no line breaks, so each result is one line of data. A comment keeps a quiet stream open."""
+    waiting = asyncio.ensure_future(anext(results, None))
+    try:
+        while True:
+            if not (await asyncio.wait((waiting,), timeout=KEEP_ALIVE_S))[0]:
+                yield b":\n\n"
+            elif (result := waiting.result()) is None:
+                break
+            else:
+                yield b"event: next\ndata: " + result.json + b"\n\n"
+                waiting = asyncio.ensure_future(anext(results, None))
+    finally:
+        if not waiting.cancel():                             # otherwise the cancellation ends the generator
+            await results.aclose()
     yield b"event: complete\ndata:\n\n"

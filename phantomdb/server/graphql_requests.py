@@ -1,6 +1,6 @@
 """Runs GraphQL requests, whichever protocol they come by.
 
-    query, mutation     a turn of the bounded pool, a session of its own         -> one result
+    query, mutation     a turn, and a session of its own                         -> one result
     subscription        a session that stays; a few threads read for all         -> results, as long as it lasts
 
 A subscriber that does not read costs nothing meanwhile: its next result is computed once it has taken the last one, and
@@ -26,7 +26,8 @@ if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
     from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSubscription
     from phantomdb.frontends.graphql.limits import Limits
-    from phantomdb.server.callers import Caller, Callers
+    from phantomdb.server.admission.authentication import Caller
+    from phantomdb.server.callers import Callers
     from phantomdb.server.options import ServerOptions
 
 READERS = 4                              # threads that read for subscribers
@@ -62,8 +63,8 @@ def was_refused(result: GraphqlResult) -> bool:
 class GraphqlRequests:
     """Runs the GraphQL requests of one application."""
 
-    def __init__(self, options: ServerOptions) -> None:
-        self._options = options
+    def __init__(self, options: ServerOptions, timeout_s: float) -> None:
+        self._options, self._timeout_s = options, timeout_s
         self._readers = Readers(ThreadPoolExecutor(READERS, "phantomdb-subscriptions"), READERS)
 
     @cached_property
@@ -73,7 +74,7 @@ class GraphqlRequests:
         return Limits(
             depth=options.graphql_depth, fields=options.graphql_fields, cost=options.graphql_cost,
             page_rows=options.graphql_page_rows, written_rows=options.graphql_written_rows,
-            timeout_s=options.request_timeout_s, introspection=options.graphql_introspection)
+            timeout_s=self._timeout_s, introspection=options.graphql_introspection)
 
     async def begin(self, run: Callable[[Callable[[Session], Any]], Awaitable[Any]], request: GraphqlRequest, *,
                     may_change: bool = True) -> GraphqlResult | GraphqlSubscription:

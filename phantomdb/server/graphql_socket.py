@@ -10,6 +10,8 @@ violation, or the removal of the key, closes the connection with the code that t
 from __future__ import annotations
 
 import asyncio
+import logging
+import time
 from contextlib import aclosing, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -18,10 +20,17 @@ import msgspec
 from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.query.errors import StatementCancelled
+from phantomdb.core.tables.subscription import Subscription
+from phantomdb.protocol.errors import Overloaded
+from phantomdb.server.admission.client import OK
+from phantomdb.server.failures import code_of
 from phantomdb.server.graphql_requests import GraphqlRequest, GraphqlRequests, errors_of, was_refused
 
 if TYPE_CHECKING:
-    from phantomdb.server.callers import Caller
+    from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSubscription
+    from phantomdb.server.admission.authentication import Caller
+    from phantomdb.server.admission.quotas import Place
     from phantomdb.server.service import Service
 
 PROTOCOL = "graphql-transport-ws"
@@ -31,6 +40,8 @@ REASON_BYTES = 120                       # a close frame has room for 123
 
 BAD_MESSAGE, NOT_INITIALISED, FORBIDDEN, WRONG_PROTOCOL = 4400, 4401, 4403, 4406
 INIT_TOO_LATE, ID_IN_USE, INITIALISED_TWICE, TOO_MANY = 4408, 4409, 4429, 4429
+TRY_AGAIN = 1013
+log = logging.getLogger("phantomdb.server")
 
 
 class _Message(msgspec.Struct, tag_field="type"):
@@ -77,22 +88,14 @@ class GraphqlSocket:
 
     async def serve(self) -> None:
         """Serve the connection until it ends."""
-        socket, forget = self._socket, _nothing
+        socket, forget, place = self._socket, _nothing, None
         is_known = PROTOCOL in socket.scope["subprotocols"]
         await socket.accept(PROTOCOL if is_known else None)
         try:
             if not is_known:
                 raise _Broken(WRONG_PROTOCOL, f"Subprotocol not acceptable: it must be {PROTOCOL}")
-            try:
-                async with asyncio.timeout(INIT_TIMEOUT_S):
-                    message = await self._receive()
-            except TimeoutError:
-                raise _Broken(INIT_TOO_LATE, "Connection initialisation timeout") from None
-            while not isinstance(message, Init):
-                if not isinstance(message, Ping | Pong):
-                    raise _Broken(NOT_INITIALISED, "Unauthorized")
-                message = await self._receive()
-            self._caller = await self._who(message.payload or {})
+            self._caller = await self._who((await self._initialised()).payload or {})
+            place = self._place(self._caller)
             forget = self._service.callers.watch(self._caller, self._expel)
             await self._send(b'{"type":"connection_ack"}')
             while True:
@@ -103,8 +106,28 @@ class GraphqlSocket:
             await self._end(error.code, error.reason)
         finally:
             forget()
+            if place is not None:
+                place.release()
             for task in self._operations.values():
                 task.cancel()
+
+    async def _initialised(self) -> Init:
+        """The client's connection_init. Pings before it are answered, and gain it no time."""
+        try:
+            async with asyncio.timeout(INIT_TIMEOUT_S):
+                while not isinstance(message := await self._receive(), Init):
+                    if not isinstance(message, Ping | Pong):
+                        raise _Broken(NOT_INITIALISED, "Unauthorized")
+                    await self._take(message)
+        except TimeoutError:
+            raise _Broken(INIT_TOO_LATE, "Connection initialisation timeout") from None
+        return message
+
+    def _place(self, caller: Caller) -> Place:
+        try:
+            return self._service.limits.connections.take(caller.is_reader)
+        except Overloaded as error:
+            raise _Broken(TRY_AGAIN, str(error)) from None
 
     async def _who(self, payload: dict[str, Any]) -> Caller:
         """The key is in the message, where browsers can put it, or in the request's headers."""
@@ -114,11 +137,13 @@ class GraphqlSocket:
                 return await self._service.callers.by_key(authorization.removeprefix("Bearer").strip())
             return self._service.caller(self._socket)
         except PhantomError as error:
-            raise _Broken(FORBIDDEN, f"Forbidden: {error}") from None
+            self._note("login", code_of(error), time.perf_counter())
+            raise _Broken(TRY_AGAIN if error.retry else FORBIDDEN, f"Forbidden: {error}") from None
 
     async def _receive(self) -> Any:
         message = await self._socket.receive()
-        self._socket._raise_on_disconnect(message)
+        if message["type"] == "websocket.disconnect":
+            raise WebSocketDisconnect(message["code"])
         try:
             return _decoder.decode(message.get("text") or message.get("bytes") or b"")
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
@@ -147,8 +172,7 @@ class GraphqlSocket:
         errors: list[Any] | None = None
         callers = self._service.callers
         try:
-            callers.require(self._caller)
-            begun = await self._requests.begin(partial(self._service.run_for, self._caller), request)
+            begun = await self._begun(self._caller, request)
             async with aclosing(self._requests.results(begun, callers, self._caller)) as results:
                 async for result in results:
                     if was_refused(result):
@@ -163,6 +187,28 @@ class GraphqlSocket:
         with suppress(WebSocketDisconnect, RuntimeError):
             await self._send(head + (b'"complete"}' if errors is None else
                                      b'"error","payload":' + msgspec.json.encode(errors) + b"}"))
+
+    async def _begun(self, caller: Caller, request: GraphqlRequest) -> GraphqlResult | GraphqlSubscription:
+        """An operation counts as a request until it has its result, or its subscription."""
+        started_s, status = time.perf_counter(), StatementCancelled.code
+        try:
+            self._service.callers.require(caller)
+            begun = await self._requests.begin(partial(self._service.run_for, caller), request)
+            errors = None if isinstance(begun, Subscription) else begun.errors
+            status = errors[0].get("extensions", {}).get("code", "error") if errors else OK
+            return begun
+        except PhantomError as error:
+            status = code_of(error)
+            raise
+        finally:
+            self._note("/graphql", status, started_s)
+
+    def _note(self, route: str, status: str, started_s: float) -> None:
+        duration_s, client = time.perf_counter() - started_s, self._socket.client
+        self._service.admission.counters.note(("websocket", route, "", status), duration_s)
+        log.info("request", extra={"facts": {
+            "protocol": "websocket", "route": route, "status": status, "time_ms": round(duration_s * 1000, 3),
+            "client": client and client.host, "caller": self._caller and self._caller.name}})
 
     async def _send(self, message: bytes) -> None:
         await self._socket.send({"type": "websocket.send", "text": message.decode()})

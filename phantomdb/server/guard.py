@@ -16,8 +16,9 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.roles import Role
+from phantomdb.protocol.errors import Overloaded
 from phantomdb.server import failures
-from phantomdb.server.callers import Caller
+from phantomdb.server.admission.authentication import Caller
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service
@@ -51,12 +52,20 @@ class Guard:
                 status = message["status"]
             await send(message)
 
+        place = None
+        if isinstance(caller, Caller) and caller.is_reader:  # the number of connections limits all others
+            try:
+                place = self._service.limits.connections.take(True)
+            except Overloaded as error:
+                scope["state"]["caller"] = error
         try:
             await self._app(scope, _Body(receive, *self._limits(scope, caller)).receive, noted)
         finally:
+            if place is not None:
+                place.release()
             duration_s, route = time.perf_counter() - started, route_of(scope)
             method = scope["method"] if scope["method"] in METHODS else "other"
-            self._service.metrics.note(route, method, status, duration_s)
+            self._service.admission.counters.note(("http", route, method, str(status)), duration_s)
             log.info("request", extra={"facts": {
                 "method": method, "route": route, "status": status, "time_ms": round(duration_s * 1000, 3),
                 "client": client and client[0], "caller": getattr(caller, "name", None)}})
@@ -65,7 +74,7 @@ class Guard:
         """The most bytes and seconds that the body may take."""
         options = self._service.options
         return (options.file_bytes_max, options.file_timeout_s) if _is_file(scope, caller) else (
-            options.body_bytes_max, options.body_timeout_s)
+            self._service.limits.message_bytes, options.body_timeout_s)
 
 
 def _is_file(scope: Scope, caller: Caller | PhantomError) -> bool:

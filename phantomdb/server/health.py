@@ -7,6 +7,7 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.errors import DatabaseClosed
+from phantomdb.server.failures import RequestError
 from phantomdb.server.operations import Call, HttpOperation, json_response
 
 
@@ -14,8 +15,14 @@ class Health(msgspec.Struct):
     status: str
 
 
-async def health(_call: Call[None]) -> Response:
-    """The event loop is running."""
+class PortDied(RequestError):
+    code, status, advice = "port_died", 503, "a port of this server has died; the log says why: restart the server"
+
+
+async def health(call: Call[None]) -> Response:
+    """The event loop is running, and so is the thread of each other port. Raises PortDied."""
+    if not all(port.is_alive for port in list(call.service.admission.ports)):
+        raise PortDied
     return json_response(Health("alive"))
 
 
@@ -24,6 +31,7 @@ async def ready(call: Call[None]) -> Response:
     the call. Raises DatabaseClosed, or NotLeader if it has not caught up or no leader answers."""
     if call.service.is_closing or call.service.database.store.is_closed:
         raise DatabaseClosed
+    await health(call)
     await asyncio.to_thread(call.service.require, reads_anywhere=True)
     return json_response(Health("ready"))
 

@@ -6,6 +6,8 @@
 Keys are kept outside the store, so that they can be added and removed while a server has the database open: the server
 checks the file's mtime on each request. Deriving a hash takes a twentieth of a second, so the server caches verified
 keys by a digest.
+
+The file stays when its last key is removed: a server that has had keys admits nobody without one.
 """
 from __future__ import annotations
 
@@ -16,19 +18,17 @@ import os
 import re
 import secrets
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Literal
 
 import msgspec
 
-from phantomdb.core.bounded import Bounded
-from phantomdb.core.errors import CorruptionError, InvalidArgument
+from phantomdb.core.errors import CorruptionError, InvalidArgument, StorageError
 from phantomdb.core.roles import Role
 
 FILE_NAME = "keys.json"
-REMEMBERED_MAX = 1000
 _NAME = re.compile(r"[\w.@-]{1,63}", re.ASCII)
 _KEY = re.compile(r"phantom_([0-9a-f]{8})_([\w-]{43})", re.ASCII)
 _SCRYPT = {"n": 1 << 14, "r": 8, "p": 1, "dklen": 32}
@@ -50,13 +50,20 @@ class Key(msgspec.Struct, frozen=True):
 
 
 def read(file: Path) -> list[Key]:
-    """An empty list if there is no file. Raises CorruptionError."""
+    """An empty list if there is no file. Raises CorruptionError or StorageError."""
     try:
         return msgspec.json.decode(file.read_bytes(), type=list[Key])
     except FileNotFoundError:
         return []
+    except OSError as error:
+        raise _unreadable(file, error) from None
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise CorruptionError(f"the keys cannot be read: {error}", path=str(file)) from None
+
+
+def _unreadable(file: Path, error: OSError) -> StorageError:
+    return StorageError(f"the keys cannot be read ({error.strerror}): the file must belong to the server's user",
+                        path=str(file), errno=error.errno)
 
 
 def add(directory: Path, name: str, role: Role) -> str:
@@ -121,6 +128,10 @@ def _write(folder: int, file: Path, data: bytes, changed_ns: int = 0) -> None:
     fresh = file.with_name(f"{FILE_NAME}.tmp")
     fresh.unlink(missing_ok=True)
     with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as target:
+        if os.geteuid() == 0:                                # by sudo: the server's user must still read it
+            owner = os.fstat(folder)
+            with suppress(OSError):                          # some file systems have no owners
+                os.fchown(target.fileno(), owner.st_uid, owner.st_gid)
         target.write(data)
         target.flush()
         os.fsync(target.fileno())
@@ -135,27 +146,32 @@ def _hash(secret: str, salt: bytes) -> bytes:
 
 
 class KeyRing:
-    """A server's view of the keys. Only the event loop uses it, except for `check`."""
+    """A server's view of the keys, for one thread at a time, except for check(). While the file cannot be read, its
+    methods raise CorruptionError or StorageError."""
 
     def __init__(self, file: Path) -> None:
         self._file = file
         self._state: tuple[int, ...] | None = None           # of the file when it was read
         self._reported: tuple[int, ...] | None = None        # the state at the last call of have_changed()
+        self._has_existed = False
         self._keys: dict[str, Key] = {}
-        self._checked: Bounded[bytes, Key] = Bounded(REMEMBERED_MAX)     # verified keys, by a digest of the whole key
+        self._digests: dict[Key, bytes] = {}                 # of the whole text of each verified key
+
+    @property
+    def are_required(self) -> bool:
+        """Whether there is a file of keys, or has been one, even if no key is left."""
+        self._refresh()
+        return self._has_existed
 
     @property
     def is_empty(self) -> bool:
-        """Whether no key was ever added, or all were removed. Raises CorruptionError."""
+        """Whether no key was ever added, or all were removed."""
         self._refresh()
         return not self._keys
 
     def have_changed(self) -> bool:
         """Whether the file has changed since the last call."""
-        try:
-            self._refresh()
-        except CorruptionError:                              # reported when a key is next checked
-            return True
+        self._refresh()
         previous, self._reported = self._reported, self._state
         return previous != self._reported
 
@@ -163,29 +179,35 @@ class KeyRing:
         try:
             status = os.stat(self._file)
             state: tuple[int, ...] | None = (status.st_mtime_ns, status.st_size, status.st_ino)
-        except OSError:
+            self._has_existed = True
+        except (FileNotFoundError, NotADirectoryError):
             state = None
+        except OSError as error:                             # there may be keys, so this must not open the server
+            raise _unreadable(self._file, error) from None
         if state != self._state:
             self._keys = {key.id: key for key in read(self._file)}
-            for digest, key in list(self._checked.items()):
-                if self._keys.get(key.id) != key:
-                    self._checked.pop(digest, None)
+            self._digests = {key: digest for key, digest in self._digests.items() if self._keys.get(key.id) == key}
             self._state = state
 
     def has(self, key: Key) -> bool:
-        """Whether the key still exists. Raises CorruptionError."""
+        """Whether the key still exists."""
         self._refresh()
         return self._keys.get(key.id) == key
 
-    def remembered(self, text: str) -> Key | None:
-        """The key, if it has been verified before."""
+    def _named(self, text: str) -> Key | None:
         self._refresh()
-        return self._checked.get(hashlib.sha256(text.encode()).digest())
-
-    def candidate(self, text: str) -> Key | None:
-        """The key with the id in `text`; its secret is not checked yet."""
         match = _KEY.fullmatch(text)
         return None if match is None else self._keys.get(match[1])
+
+    def remembered(self, text: str) -> Key | None:
+        """The key, if it has been verified before."""
+        key = self._named(text)
+        return key if key is not None and hmac.compare_digest(self._digests.get(key, b""), _digest(text)) else None
+
+    def candidate(self, text: str) -> Key | None:
+        """The key with the id in `text`, if it has yet to be verified. Once it is, any other secret is wrong."""
+        key = self._named(text)
+        return None if key in self._digests else key
 
     @staticmethod
     def check(text: str, key: Key) -> bool:
@@ -195,4 +217,8 @@ class KeyRing:
 
     def remember(self, text: str, key: Key) -> None:
         if self._keys.get(key.id) == key:                    # not if it was removed while it was checked
-            self._checked.put(hashlib.sha256(text.encode()).digest(), key)
+            self._digests[key] = _digest(text)
+
+
+def _digest(text: str) -> bytes:
+    return hashlib.sha256(text.encode()).digest()

@@ -1,23 +1,33 @@
-"""Leases: the open transactions of HTTP clients, by token. One that is not renewed in time is rolled back."""
+"""Leases: the open transactions of HTTP clients, by token. One that is not renewed in time is rolled back.
+
+How each has ended is remembered for a while, so that a commit or rollback whose answer was lost can be sent again.
+"""
 from __future__ import annotations
 
 import asyncio
 import secrets
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Literal
 
 from starlette.requests import Request
 
-from phantomdb.server.failures import NotFound, Overloaded, RequestError
+from phantomdb.core.bounded import Bounded
+from phantomdb.core.errors import PhantomError
+from phantomdb.server.failures import NotFound, RequestError
+from phantomdb.server.node.receipts import TokenReceipt
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
-    from phantomdb.server.callers import Caller, Callers
-    from phantomdb.server.options import ServerOptions
+    from phantomdb.server.admission.authentication import Caller
+    from phantomdb.server.admission.quotas import Place, Quota
+    from phantomdb.server.callers import Callers
 
 HEADER = "phantom-transaction"
+OUTCOMES_MAX = 10_000
+
+# An error: the commit has failed, and nothing was applied. None: only the receipt can tell.
+Outcome = Literal["committed", "rolled_back"] | PhantomError | None
 
 
 class TransactionBusy(RequestError):
@@ -32,38 +42,38 @@ class Lease:
     caller: Caller
     session: Session
     duration_s: float
+    place: Place
     forget: Callable[[], None]
-    token: str = field(default_factory=lambda: secrets.token_urlsafe(24))
+    token: str
+    receipt: TokenReceipt
+    failure: PhantomError | None = None                      # of its commit
     timer: asyncio.TimerHandle | None = None
 
 
 class Leases:
     """The leases of one server, used in its event loop. `expired` is called with the session of an expired lease."""
 
-    def __init__(self, options: ServerOptions, callers: Callers, expired: Callable[[Session], None]) -> None:
-        self._options, self._callers, self._expired = options, callers, expired
+    def __init__(self, quota: Quota, callers: Callers, expired: Callable[[Session], None]) -> None:
+        self.quota, self._callers, self._expired = quota, callers, expired
         self._leases: dict[str, Lease] = {}
-        self._beginning = 0
+        self._outcomes: Bounded[tuple[str, Caller], Outcome] = Bounded(OUTCOMES_MAX)
 
     def __len__(self) -> int:
         return len(self._leases)
 
-    def open(self, caller: Caller, session: Session, duration_s: float) -> Lease:
-        lease = Lease(caller, session, duration_s, self._callers.watch(caller, lambda: self._revoke(lease)))
-        self._leases[lease.token] = lease
+    def open(self, caller: Caller, session: Session, duration_s: float, place: Place) -> Lease:
+        """`place` is the transaction's in the quota."""
+        token = secrets.token_urlsafe(24)
+        session.commits = receipt = TokenReceipt(token, session)
+        lease = Lease(caller, session, duration_s, place, self._callers.watch(caller, lambda: self._revoke(lease)),
+                      token, receipt)
+        self._leases[token] = lease
         self._begin(lease)
         return lease
 
-    @contextmanager
-    def room(self) -> Iterator[None]:
-        """Reserve room for one more lease, to be opened inside the block. Raises Overloaded."""
-        if len(self._leases) + self._beginning >= self._options.transactions_max:
-            raise Overloaded(f"{self._options.transactions_max} transactions are open; end some of them")
-        self._beginning += 1
-        try:
-            yield
-        finally:
-            self._beginning -= 1
+    def outcome(self, token: str, caller: Caller) -> Outcome:
+        """Of a transaction that has ended."""
+        return self._outcomes.get((token, caller))
 
     def named(self, request: Request, caller: Caller) -> Lease | None:
         """The lease that a request names, if any. Raises NotFound."""
@@ -91,8 +101,9 @@ class Leases:
             if not self._callers.knows(lease.caller):
                 self._revoke(lease)
         else:
-            self._leases.pop(lease.token, None)
-            lease.forget()
+            receipt = lease.receipt
+            self._end(lease, lease.failure or ("rolled_back" if not receipt.is_taken else None if receipt.is_written
+                                               else "committed"))
 
     def _begin(self, lease: Lease) -> None:
         lease.timer = asyncio.get_running_loop().call_later(lease.duration_s, self._expire, lease)
@@ -104,14 +115,22 @@ class Leases:
             self._expire(lease)
 
     def _expire(self, lease: Lease) -> None:
-        lease.forget()
-        if self._leases.pop(lease.token, None) is not None:
+        if lease.token in self._leases:
+            self._end(lease, None)
             self._expired(lease.session)
+
+    def _end(self, lease: Lease, outcome: Outcome) -> None:
+        self._leases.pop(lease.token, None)
+        lease.forget()
+        lease.place.release()
+        if outcome is not None:
+            self._outcomes.put((lease.token, lease.caller), outcome)
 
     def close(self) -> list[Session]:
         """The sessions that are left, to be closed."""
         leases, self._leases = list(self._leases.values()), {}
         for lease in leases:
+            self._end(lease, None)
             if lease.timer is not None:
                 lease.timer.cancel()
         return [lease.session for lease in leases]

@@ -93,7 +93,7 @@ class PlainLines(JsonLines):
         event, level = line.pop("event"), line.pop("level")
         del line["time"]
         if event == "request":
-            event = "{method} {route} {status} {time_ms:.1f} ms".format(**line)
+            event = "{0} {route} {status} {time_ms:.1f} ms".format(line.get("method") or line["protocol"], **line)
             line = {"caller": line["caller"]} if line["caller"] else {}
         facts = "".join(f" {name}={value}" for name, value in line.items())
         return f"{time.strftime('%H:%M:%S')} {'' if level == 'info' else f'{level}: '}{event}{facts}"

@@ -1,40 +1,86 @@
 """GET /metrics: figures for Prometheus, of the requests and of the store.
 
-Requests are counted as they come (request_metrics.py); all other figures are collected at each scrape.
+Requests are counted as they come (admission/counters.py); all other figures are collected at each scrape.
 """
 from __future__ import annotations
 
+import asyncio
+import math
 from collections.abc import Iterable
+from itertools import accumulate
 from typing import TYPE_CHECKING
 
 from prometheus_client import CollectorRegistry
-from prometheus_client.core import GaugeMetricFamily, Metric
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric, UnknownMetricFamily
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
+from prometheus_client.utils import floatToGoString
 from starlette.responses import Response
 
+from phantomdb.server.admission.counters import BOUNDS_S
 from phantomdb.server.operations import Call, HttpOperation
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service
 
+# Figures of Database.stats() that only grow while the database is open.
+_COUNTERS = frozenset("""
+    commits bytes_written stall_ns cache_inserts cache_evictions block_reads block_read_bytes fingerprint_misses flushes
+    flushed_bytes compactions compacted_bytes compaction_seconds expired_rows_removed""".split())
 
-class _Moment:
-    """The current gauges. `stats` comes from Database.stats()."""
 
-    def __init__(self, service: Service, stats: dict[str, object]) -> None:
-        self._service, self._stats = service, stats
+class _Figures:
+    """A collector of Prometheus."""
+
+    def __init__(self, service: Service) -> None:
+        self._service, self._admission = service, service.admission
 
     def collect(self) -> Iterable[Metric]:
-        service = self._service
+        return *self._requests(), *self._gauges(), *self._store()
+
+    def _requests(self) -> Iterable[Metric]:
+        for port in list(self._admission.ports):
+            port.count()
+        counts, times = self._admission.counters.read()
+        requests = Metric("phantomdb_requests", "Answers by protocol or HTTP method, route and status", "counter")
+        for (protocol, route, method, status), count in counts.items():
+            requests.add_sample("phantomdb_requests_total", _labels(protocol, route=route, method=method,
+                                                                    status=status), count)
+        seconds = Metric("phantomdb_request_seconds", "Time from a request's arrival to its answer", "histogram")
+        for (protocol, route), (buckets, total_s) in times.items():
+            labels = _labels(protocol, route=route)
+            for bound, count in zip((*BOUNDS_S, math.inf), accumulate(buckets), strict=True):
+                seconds.add_sample(f"{seconds.name}_bucket", labels | {"le": floatToGoString(bound)}, count)
+            seconds.add_sample(f"{seconds.name}_count", labels, sum(buckets))
+            seconds.add_sample(f"{seconds.name}_sum", labels, total_s)
+        return requests, seconds
+
+    def _gauges(self) -> Iterable[Metric]:
+        admission, turns = self._admission, self._admission.all_turns
         for name, meaning, value in (
-                ("requests_running", "Requests that have a thread", service.running),
-                ("requests_waiting", "Requests that wait for a thread", service.waiting),
-                ("transactions_open", "Transactions by token", len(service.leases)),
-                ("results_open", "Results that are read in pages or as streams", len(service.flows))):
+                ("requests_running", "Requests that have a turn", sum(one.running for one in turns)),
+                ("requests_waiting", "Requests that wait for a turn", sum(one.waiting for one in turns)),
+                ("requests_blocked", "Requests that wait for a lock or for changes", sum(one.blocked for one in turns)),
+                ("transactions_open", "Transactions over several requests", sum(map(len, admission.all_transactions))),
+                ("clients_connected", "Connections that have logged in, of other protocols than HTTP",
+                 sum(map(len, {admission.programs.connections, admission.plugins.connections}))),
+                ("results_open", "Results that are read in pages or as streams", len(self._service.flows))):
             yield GaugeMetricFamily(f"phantomdb_{name}", meaning, value)
-        for name, figure in self._stats.items():
-            if isinstance(figure, int | float):
+
+    def _store(self) -> Iterable[Metric]:
+        for name, figure in self._service.database.stats().items():
+            if not isinstance(figure, int | float):
+                continue
+            if name in _COUNTERS:
+                yield CounterMetricFamily(f"phantomdb_store_{name}", "See `phantomdb stats`", figure)
+                yield UnknownMetricFamily(f"phantomdb_store_{name}", "The earlier name of its counter", figure)
+            else:
                 yield GaugeMetricFamily(f"phantomdb_store_{name}", "See `phantomdb stats`", figure)
+
+
+def _labels(protocol: str, **others: str) -> dict[str, str]:
+    """The series of HTTP have no label for their protocol, and the others none for a method."""
+    return {name: value for name, value in {"protocol": "" if protocol == "http" else protocol, **others}.items()
+            if value}
 
 
 async def get(call: Call[None]) -> Response:
@@ -42,14 +88,14 @@ async def get(call: Call[None]) -> Response:
 
     def figures() -> bytes:
         now = CollectorRegistry()
-        now.register(_Moment(service, service.database.stats()))
+        now.register(_Figures(service))
         if service.home is not None and (member := service.home.member) is not None:
             from phantomdb.server.cluster.figures import ClusterFigures
             now.register(ClusterFigures(member))
-        return generate_latest(service.metrics.registry) + generate_latest(now)
+        return generate_latest(now)
 
-    service.caller(call.request)                             # any role may ask
-    return Response(await service.run_here(figures), headers={"Content-Type": CONTENT_TYPE_LATEST})
+    service.caller(call.request)                             # any role may ask, and a busy server answers, too
+    return Response(await asyncio.to_thread(figures), headers={"Content-Type": CONTENT_TYPE_LATEST})
 
 
 OPERATIONS = (HttpOperation("GET", "/metrics", get, "Figures for Prometheus", answer=str,

@@ -9,7 +9,8 @@ _DAY_S = 86_400.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServerOptions(Declared):
-    """The limits keep a slow, greedy or broken client from starving the others."""
+    """The limits keep a slow, greedy or broken client from starving the others. One that is given holds for every
+    protocol; for None, each protocol has its own default (admission/limits.py)."""
 
     keys_folder: str | None = folder(
         "the folder in which `phantomdb keys` has stored the API keys; by default the database's")
@@ -17,16 +18,22 @@ class ServerOptions(Declared):
     allow_origin: tuple[str, ...] = texts(
         "origins (https://app.example.org) whose pages may use the server from a browser, like its own pages")
 
-    threads: int = number(16, 1, 1000, "", "statements that run at a time")
-    queue: int = number(256, 0, 100_000, "", "requests that wait for a thread; more get 503")
-    request_timeout_s: float = number(
-        30.0, 0.1, _DAY_S, "seconds", "for an answer, or a page or piece of one; then the statement is stopped")
-    connections_max: int = number(
-        5000, 1, 1_000_000, "", "HTTP connections, and as many for the frontends' protocols; more are turned away")
+    trust_proxy: tuple[str, ...] = texts(
+        "addresses of proxies whose headers X-Forwarded-For and X-Forwarded-Proto are believed")
+
+    threads: int | None = number(None, 1, 1000, "", "statements that run at a time; by default 16 over HTTP")
+    queue: int | None = number(
+        None, 0, 100_000, "", "requests that wait for a thread, more are refused; by default 256 over HTTP")
+    request_timeout_s: float | None = number(
+        None, 0.1, _DAY_S, "seconds",
+        "for an answer, or a page or piece of one, then the statement is stopped; by default 30 over HTTP")
+    connections_max: int | None = number(
+        None, 1, 1_000_000, "", "HTTP connections, and as many of the other protocols; by default 5,000 over HTTP")
     shutdown_timeout_s: int = number(
         30, 0, 86_400, "seconds", "for running requests to finish at shutdown")
 
-    body_bytes_max: int = number(16 << 20, 1000, 1 << 30, "bytes", "of a request's body, or a message of a WebSocket")
+    body_bytes_max: int | None = number(
+        None, 1000, 1 << 30, "bytes", "of a request's body, or a message of any protocol; by default 16 MiB over HTTP")
     body_timeout_s: float = number(30.0, 0.1, _DAY_S, "seconds", "for a request's body to arrive")
     file_bytes_max: int = number(4 << 30, 1000, 1 << 40, "bytes", "of a file that a writer loads into a table")
     file_timeout_s: float = number(3600.0, 0.1, _DAY_S, "seconds", "for sending it, and as long again for loading it")
@@ -36,9 +43,10 @@ class ServerOptions(Declared):
     page_lease_s: float = number(
         60.0, 0.1, _DAY_S, "seconds", "how long a result waits for the request for its next page")
     results_max: int = number(
-        64, 1, 10_000, "", "results read in pages or as streams at a time; each has a thread")
+        64, 1, 10_000, "", "results read in pages at a time, and as many streams; each has a thread")
 
-    transactions_max: int = number(200, 0, 100_000, "", "transactions over several requests at a time; more get 503")
+    transactions_max: int | None = number(
+        None, 0, 100_000, "", "transactions over several requests at a time; by default 200 over HTTP")
     transaction_lease_s: float = number(
         60.0, 0.1, _DAY_S, "seconds", "how long a transaction waits for its next request, unless it sets its own lease")
     transaction_lease_s_max: float = number(

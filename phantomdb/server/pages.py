@@ -17,13 +17,14 @@ import msgspec
 from starlette.requests import Request
 from starlette.responses import Response
 
+from phantomdb.server.admission.quotas import readers_part
 from phantomdb.server.failures import NotFound
 from phantomdb.server.operations import JSON, Call, HttpOperation
 from phantomdb.server.service import Flow, left
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
-    from phantomdb.server.callers import Caller
+    from phantomdb.server.admission.authentication import Caller
 
 FIRST_BATCH = 8                          # items encoded at first; later as many as their size allows
 BATCH = 1000
@@ -61,11 +62,21 @@ class Pages:
         cursors.pop(self._token, None)
         self._text = await self._flow.next(partial(left, request))
         if number > 1 or not self._flow.is_ended:
-            if len(cursors) >= self._service.options.results_max:
-                next(iter(cursors.values())).close()
+            self._make_room()
             cursors[self._token] = self                      # the newest is the last
             self._timer = asyncio.get_running_loop().call_later(self._service.options.page_lease_s, self.close)
         return self._text
+
+    def _make_room(self) -> None:
+        """Closes the result that was read least recently, if there are too many. A reader never closes a writer's."""
+        others: list[Pages] = list(self._service.cursors.values())
+        limit = self._service.options.results_max
+        is_full = len(others) >= limit
+        if self._caller.is_reader:
+            others = [other for other in others if other._caller.is_reader]
+            is_full = is_full or len(others) >= readers_part(limit)
+        if is_full and others:
+            others[0].close()
 
     def close(self) -> None:
         """Release the result; no more pages can be read."""

@@ -25,6 +25,7 @@ from phantomdb.core.frontends import frontend, installed
 from phantomdb.server import (backup,
     catalog, console, documents, failures, files, graphql, health, metrics, pages, sql, transactions, wires,
 )
+from phantomdb.server.admission.admission import Admission
 from phantomdb.server.cluster import operations as cluster
 from phantomdb.server.cluster.relay import Relay
 from phantomdb.server.guard import Guard
@@ -53,14 +54,15 @@ OPERATIONS = (*health.OPERATIONS, *sql.OPERATIONS, *pages.OPERATIONS, *catalog.O
 
 def application(database: Database, options: ServerOptions | None = None,
                 listeners: Mapping[str, socket.socket] | None = None, tls: ssl.SSLContext | None = None,
-                home: Home | None = None) -> Starlette:
+                home: Home | None = None, admission: Admission | None = None) -> Starlette:
     """An ASGI application over an open database. The caller still owns the database, and closes it after the server has
     ended. `listeners` has sockets for the frontends' protocols, by name (wires.py); a frontend without a protocol
-    raises FeatureNotSupported. `home` is given if the server may join a cluster."""
+    raises FeatureNotSupported. `home` is given if the server may join a cluster, and `admission`, in place of
+    `options`, if it has further ports."""
     argument: object = database
     if isinstance(argument, str | os.PathLike):
         raise TypeError(f"application() takes an open database: phantomdb.open({os.fspath(argument)!r})")
-    service = Service(database, options or ServerOptions(), home)
+    service = Service(database, admission or Admission.of_folder(database.path, options or ServerOptions()), home)
 
     @asynccontextmanager
     async def lifespan(_app: Starlette) -> AsyncIterator[None]:
@@ -69,6 +71,8 @@ def application(database: Database, options: ServerOptions | None = None,
                 yield
         finally:
             await service.close()
+            if admission is None:
+                service.admission.close()
 
     parts = [*PARTS, *(part for name in installed() if isinstance(part := frontend(name), RouteProvider))]
     app = Starlette(

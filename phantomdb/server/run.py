@@ -13,16 +13,15 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 
-import uvicorn
-
 from phantomdb.core.errors import InvalidArgument, StorageError
 from phantomdb.core.options import Options
 from phantomdb.protocol.sockets import SOCKET_NAME
 from phantomdb.server import keys, logs
+from phantomdb.server.admission.admission import Admission
 from phantomdb.server.callers import is_loopback
 from phantomdb.server.certificates import renewing, tls_context
 from phantomdb.server.cluster.home import Addresses, Home
-from phantomdb.server.connections import TimedHttpProtocol
+from phantomdb.server.connections import http_config
 from phantomdb.server.ending import GRACE_S, Deadline, Server, unwrapping_exit
 from phantomdb.server.listening import listen, reserve, take_all_files
 from phantomdb.server.options import ServerOptions
@@ -101,8 +100,10 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
                 listeners = [] if node_listener is None else [node_listener]
                 with suppress(StorageError):                 # there are file systems without sockets
                     listeners.append(life.enter_context(listening(socket_path)))
+                admission = Admission.of_folder(directory, options)
+                life.callback(admission.close)
                 if listeners:
-                    node = NodeServer(database, listeners, keys.KeyRing(keys_file), secret, home, tls)
+                    node = NodeServer(database, listeners, None, secret, home, tls, admission=admission)
                     if node_port and not home.moves:
                         home.hold()
                     node.start()
@@ -111,15 +112,8 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
                     life.enter_context(removed_at_end(socket_path))
                 # Duplicates, because the application closes its sockets at the end.
                 copies = {name: life.enter_context(one.dup()) for name, one in others.items()}
-                app = application(database, options, copies, tls, home)
-                config = uvicorn.Config(
-                    app, log_config=None, access_log=False, server_header=False, ws_max_size=options.body_bytes_max,
-                    ws_per_message_deflate=False,            # it would take most of a connection's memory
-                    http=TimedHttpProtocol, limit_concurrency=options.connections_max,
-                    timeout_graceful_shutdown=options.shutdown_timeout_s)
-                config.load()
-                config.ssl = tls
-                server = Server(config, deadline)
+                app = application(database, None, copies, tls, home, admission)
+                server = Server(http_config(app, admission, tls), deadline)
                 home.stop_with(partial(setattr, server, "should_exit", True), moves)
                 try:
                     server.run([life.enter_context(listener.dup())])

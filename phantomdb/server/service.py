@@ -1,7 +1,7 @@
-"""The way from a request to the data: a thread of a bounded pool, and a session of the core.
+"""The way from a request to the data: a turn, a thread of the pool, and a session of the core.
 
     event loop    run(request, work) -----.                                        .----> the answer, or the error
-                                          | at most `queue` wait, more get 503     |
+                                          | waits for its turn, or gets 503        |
     pool                                  '--> work(session): statements run ------'
                                                     ^
     event loop    time is over, or the client has left: the statement is cancelled
@@ -14,12 +14,12 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures.thread
 import threading
+import time
 from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from starlette.requests import HTTPConnection, Request
@@ -28,21 +28,24 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.query import context
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import StatementCancelled, StatementTimeout
-from phantomdb.server.callers import Caller, Callers
-from phantomdb.server.failures import Overloaded
-from phantomdb.server.keys import FILE_NAME, KeyRing
+from phantomdb.core.stopping import thread
+from phantomdb.protocol.errors import Overloaded
+from phantomdb.server.admission.quotas import Capacity, Place, Quota
+from phantomdb.server.admission.turns import Turn
+from phantomdb.server.callers import Callers
 from phantomdb.server.leases import Lease, Leases
-from phantomdb.server.request_metrics import RequestMetrics
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.core.query.session import Session
+    from phantomdb.server.admission.admission import Admission
+    from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.cluster.home import Home
-    from phantomdb.server.options import ServerOptions
 
 T = TypeVar("T")
 Work = Callable[["Session"], T]
 Left = Callable[[], Coroutine[Any, Any, None]]       # returns when the client is gone
+THREADS_MAX = 1_000_000                  # each request may need one to wait in; turns limit those that run
 PATIENCE_S = 0.05                        # after this, start watching whether the client is still there
 GRACE_S = 1.0                            # for a cancelled statement to stop; some calls cannot be interrupted
 LOOK_S = 1.0                             # between checks whether the event loop has ended
@@ -58,18 +61,25 @@ async def _never() -> None:
 class Service:
     """The state of one application: `request.app.state.service`. Everything but `work` runs in the event loop."""
 
-    def __init__(self, database: Database, options: ServerOptions, home: Home | None = None) -> None:
-        self.database, self.options = database, options
-        self.callers = Callers(KeyRing(Path(options.keys_folder or database.path, FILE_NAME)), options.allow_origin)
-        self.leases = Leases(options, self.callers, self._roll_back)
-        self.pool = ThreadPoolExecutor(options.threads + options.results_max, "phantomdb-request")
-        self._turns = asyncio.Semaphore(options.threads)     # a thread that waits for its client holds none
-        self.running = self.waiting = 0
+    def __init__(self, database: Database, admission: Admission, home: Home | None = None) -> None:
+        self.database, self.admission = database, admission
+        self.options, self.limits = admission.options, admission.http
+        self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-request")
+        self.callers = Callers(admission, self.pool)
+        self.leases = Leases(self.limits.transactions, self.callers, self._roll_back)
+        self.streams = Quota(Capacity(self.options.results_max), "streams", "--results-max")
         self.flows: set[Flow[Any]] = set()
         self.cursors: dict[str, Any] = {}                    # results read page by page, by token (pages.py)
-        self.metrics = RequestMetrics()
         self.is_closing = False
         self.home = home                                     # set if the server may join a cluster
+
+    @property
+    def running(self) -> int:
+        return self.limits.turns.running
+
+    @property
+    def waiting(self) -> int:
+        return self.limits.turns.waiting
 
     def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0) -> None:
         """Blocks, so call it in a thread. Raises NotLeader if another node has to answer."""
@@ -91,64 +101,67 @@ class Service:
         return await self.run_for(caller, work, partial(left, request), self.leases.named(request, caller), limit_s)
 
     async def run_for(self, caller: Caller, work: Work[T], left: Left = _never, lease: Lease | None = None,
-                      limit_s: float | None = None) -> T:
+                      limit_s: float | None = None, *, needs_turn: bool = True) -> T:
         """run() for a given caller, in the transaction of `lease` if there is one."""
-        limit_s = self.options.request_timeout_s if limit_s is None else limit_s
-        cancellation = Cancellation(limit_s)
+        limit_s = self.limits.request_timeout_s if limit_s is None else limit_s
+        cancellation = Cancellation()
         request_session = RequestSession(self, caller, lease, cancellation)
-        try:
-            await self.take_turn()
-        except BaseException:
-            request_session.leave()
-            raise
         forget = self.callers.watch(caller, cancellation.cancel)
-        future = asyncio.get_running_loop().run_in_executor(self.pool, request_session.work, work)
 
         def ended(_: object) -> None:
             forget()
-            self.end_turn()
             request_session.leave()
 
+        try:
+            turn = await self.take_turn(caller, cancellation, lease is not None) if needs_turn else None
+        except BaseException:
+            ended(None)
+            raise
+        cancellation.deadline = time.monotonic() + limit_s
+        future = asyncio.get_running_loop().run_in_executor(self.pool, request_session.work, work, turn)
         future.add_done_callback(ended)
         return await self.result_of(future, cancellation, left, limit_s)
 
-    async def run_here(self, work: Callable[[], T]) -> T:
+    async def run_here(self, caller: Caller, work: Callable[[], T]) -> T:
         """Run work() in a thread without a session, so that a follower can run it too. Raises Overloaded and the errors
         of `work`."""
-        await self.take_turn()
+        turn = await self.take_turn(caller, Cancellation())
         try:
             return await asyncio.to_thread(work)
         finally:
-            self.end_turn()
+            turn.end()
 
-    # ---------------------------------------------------------------- turns: threads that may work
+    async def take_turn(self, caller: Caller, cancellation: Cancellation, may_hold_locks: bool = False) -> Turn:
+        """Wait for a turn, which the caller must end. Raises Overloaded or StatementCancelled."""
+        turn = Turn(self.limits.turns, caller.is_reader, may_hold_locks)
+        if turn.try_start():
+            return turn
+        loop, woken = asyncio.get_running_loop(), asyncio.Event()
 
-    async def take_turn(self) -> None:
-        """Wait for a turn, which end_turn() ends. Raises Overloaded."""
-        if self._turns.locked():
-            if self.waiting >= self.options.queue:
-                raise Overloaded
-            self.waiting += 1
-            try:
-                async with asyncio.timeout(self.options.request_timeout_s):
-                    await self._turns.acquire()
-            except TimeoutError:
+        def wake() -> None:
+            with suppress(RuntimeError):                     # the loop has ended
+                loop.call_soon_threadsafe(woken.set)
+
+        cancellation.add(wake)
+        try:
+            if not turn.start(wake, self.limits.queue):
+                async with asyncio.timeout(self.limits.request_timeout_s):
+                    await woken.wait()
+            cancellation.check()
+        except BaseException as error:
+            turn.end()
+            if isinstance(error, TimeoutError):
                 raise Overloaded from None
-            finally:
-                self.waiting -= 1
-        else:
-            await self._turns.acquire()
-        self.running += 1
-
-    def end_turn(self) -> None:
-        self.running -= 1
-        self._turns.release()
+            raise
+        finally:
+            cancellation.remove(wake)
+        return turn
 
     async def result_of(self, future: asyncio.Future[T], cancellation: Cancellation, left: Left,
                         limit_s: float | None = None) -> T:
         """Wait for a thread's result. Its statement is cancelled when the time is over or the client leaves."""
         leaving: asyncio.Task[None] | None = None
-        limit_s = self.options.request_timeout_s if limit_s is None else limit_s
+        limit_s = self.limits.request_timeout_s if limit_s is None else limit_s
         is_late = False
         future.add_done_callback(_forget)                    # it may fail after the wait has ended
         try:
@@ -173,15 +186,6 @@ class Service:
                 raise StatementTimeout(f"the request took longer than {limit_s:g} s") from None
             raise
 
-    def admit(self, flow: Flow[Any]) -> None:
-        """Register a flow, which keeps a thread until it ends. If none is left, the least recently read result is
-        closed. Raises Overloaded."""
-        if len(self.flows) >= self.options.results_max:
-            if not self.cursors:
-                raise Overloaded("too many results are being read as streams")
-            next(iter(self.cursors.values())).close()
-        self.flows.add(flow)
-
     # ---------------------------------------------------------------- the end
 
     def _roll_back(self, session: Session) -> None:
@@ -198,7 +202,6 @@ class Service:
         await asyncio.to_thread(self.pool.shutdown)
         for session in sessions:
             session.close()
-        self.callers.close()
 
 
 class RequestSession:
@@ -215,6 +218,7 @@ class RequestSession:
     def session(self) -> Iterator[Session]:
         """In a thread of the pool."""
         self._cancellation.check()
+        self._service.callers.require(self._caller)          # it may have waited for its turn
         near = self._max_staleness_s
         self._service.require(reads_anywhere=near is not None, max_staleness_s=near or 0)
         lease, caller = self._lease, self._caller
@@ -229,9 +233,14 @@ class RequestSession:
             if lease is None:
                 session.close()
 
-    def work(self, work: Work[T]) -> T:
-        with self.session() as session:
-            return work(session)
+    def work(self, work: Work[T], turn: Turn | None) -> T:
+        thread.on_wait = None if turn is None else turn.set_blocked
+        try:
+            with self.session() as session:
+                return work(session)
+        finally:
+            if turn is not None:
+                turn.end()
 
     def leave(self) -> None:
         if self._lease is not None:
@@ -244,7 +253,8 @@ class Flow(Generic[T]):
     Between two items the thread waits and keeps its statement open, but holds no turn.
     """
 
-    def __init__(self, service: Service, request: Request, work: Callable[[Session, Callable[[T], None]], T]) -> None:
+    def __init__(self, service: Service, request: Request, work: Callable[[Session, Callable[[T], None]], T], *,
+                 is_stream: bool = False) -> None:
         """`work(session, give)` passes each item to `give`, except the last, which it returns. Raises Unauthorized,
         Forbidden or Overloaded."""
         caller = service.caller(request)
@@ -252,7 +262,11 @@ class Flow(Generic[T]):
         self._loop = asyncio.get_running_loop()
         self._cancellation = Cancellation()
         self.lease = service.leases.named(request, caller)
+        self._caller = caller
         self._request_session = RequestSession(service, caller, self.lease, self._cancellation)
+        self._is_stream = is_stream
+        self._place: Place | None = None                     # among the streams
+        self._turn: Turn | None = None                       # of the item that is being made
         self._asked = threading.Semaphore(0)
         self._awaited: asyncio.Future[T] | None = None       # the item that is being waited for
         self._is_begun = self.is_ended = False
@@ -262,26 +276,26 @@ class Flow(Generic[T]):
     async def next(self, left: Left = _never) -> T:
         """The next item; afterwards `is_ended` says whether it was the last. Raises the errors of `work` and of
         Service.run."""
+        turn = None
         try:
-            await self._service.take_turn()
-        except BaseException:
-            self.close()
-            raise
-        try:
+            if self._is_stream and not self._is_begun:
+                self._place = self._service.streams.take(self._caller.is_reader)
+            turn = await self._service.take_turn(self._caller, self._cancellation, self.lease is not None)
             if self.is_ended:                                # while it waited, so no thread would end this turn
                 raise self._unheard or StatementCancelled()
-            if not self._is_begun:
-                self._service.admit(self)
         except BaseException:
-            self._service.end_turn()
+            if turn is not None:
+                turn.end()
             self.close()
             raise
+        self._turn = turn
         future: asyncio.Future[T] = self._loop.create_future()
         self._awaited = future
         if self._is_begun:
             self._asked.release()
         else:
             self._is_begun = True
+            self._service.flows.add(self)
             self._service.pool.submit(self._run)
         return await self._service.result_of(future, self._cancellation, left)
 
@@ -292,17 +306,20 @@ class Flow(Generic[T]):
 
     def close(self) -> None:
         """End the flow early."""
+        if self.is_ended:
+            return
+        self._cancellation.cancel()
         if not self._is_begun:
             self._is_begun = True
             self._end()
-        elif not self.is_ended:
+        else:
             self._service.flows.discard(self)
-            self._cancellation.cancel()
             self._asked.release()
 
     # ---- in the thread
 
     def _run(self) -> None:
+        thread.on_wait = self._set_blocked
         try:
             with self._request_session.session() as session:
                 last = self._work(session, self._give)
@@ -312,6 +329,10 @@ class Flow(Generic[T]):
             self._loop.call_soon_threadsafe(self._end, None, error)
         else:
             self._loop.call_soon_threadsafe(self._end, last)
+
+    def _set_blocked(self, is_blocked: bool) -> None:
+        if self._turn is not None:
+            self._turn.set_blocked(is_blocked)
 
     def _give(self, item: T) -> None:
         self._loop.call_soon_threadsafe(self._deliver, item, None)
@@ -329,7 +350,8 @@ class Flow(Generic[T]):
         if future is None:
             self._unheard = error
             return
-        self._service.end_turn()
+        if self._turn is not None:
+            self._turn.end()
         if error is None:
             future.set_result(item)
         else:
@@ -338,6 +360,8 @@ class Flow(Generic[T]):
     def _end(self, last: T | None = None, error: BaseException | None = None) -> None:
         self.is_ended = True
         self._forget()
+        if self._place is not None:
+            self._place.release()
         self._service.flows.discard(self)
         self._request_session.leave()
         self._deliver(last, error)

@@ -79,7 +79,7 @@ async def streamed(call: Call[Any], media_type: str, write: Callable[[Session, P
         write(session, file, flow.lease is None)
         return file.rest()
 
-    flow: Flow[bytes] = Flow(call.service, call.request, work)
+    flow: Flow[bytes] = Flow(call.service, call.request, work, is_stream=True)
     first = await flow.next(partial(left, call.request))
 
     async def pieces() -> AsyncIterator[bytes]:

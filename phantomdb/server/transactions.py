@@ -14,14 +14,18 @@ from typing import TYPE_CHECKING, Literal
 import msgspec
 from starlette.responses import Response
 
-from phantomdb.core.query.errors import TransactionAborted
+from phantomdb.core.errors import PhantomError, RetryableConflict
+from phantomdb.core.query.errors import QueryError, TransactionAborted
 from phantomdb.core.storage.transactions import Isolation
+from phantomdb.server import failures
 from phantomdb.server.failures import NotFound
+from phantomdb.server.node.receipts import TokenReceipt
 from phantomdb.server.operations import Call, HttpOperation, json_response
 from phantomdb.server.service import left
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
+    from phantomdb.server.leases import Lease, Outcome
 
 
 class Begin(msgspec.Struct, forbid_unknown_fields=True):
@@ -58,41 +62,63 @@ async def begin(call: Call[Begin]) -> Response:
         session.begin(body.isolation, read_only=body.read_only)
         return session
 
-    with service.leases.room():
-        lease = service.leases.open(caller, await service.run(call.request, work), duration_s)
+    place = service.leases.quota.take(caller.is_reader)
+    try:
+        lease = service.leases.open(caller, await service.run(call.request, work), duration_s, place)
+    except BaseException:
+        place.release()
+        raise
     return json_response(Begun(lease.token, duration_s), 201)
 
 
 async def commit(call: Call[None]) -> Response:
-    """A client that lost the answer may repeat the request: the token stays valid for that for a day."""
-    from phantomdb.server.node.receipts import TokenReceipt
-    receipt = TokenReceipt(call.path.token)
-
-    def work(session: Session) -> None:
-        if session.is_failed:
-            session.rollback()
-            raise TransactionAborted("a statement of the transaction had failed; it has been rolled back")
-        session.commits = receipt
-        session.commit()
-
-    try:
-        await _in_lease(call, work)
-    except NotFound:
-        await asyncio.to_thread(call.service.require)        # the leader may have the receipt
-        if not receipt.is_there(call.service.database):
+    """A client that lost the answer may repeat the request, and gets the same."""
+    def work(lease: Lease) -> None:
+        session = lease.session
+        session.commits = lease.receipt = TokenReceipt(lease.token, session)
+        try:
+            if session.is_failed:
+                session.rollback()
+                raise TransactionAborted("a statement of the transaction had failed; it has been rolled back")
+            session.commit()
+        except (RetryableConflict, QueryError) as error:
+            lease.failure = error
             raise
-    return json_response(Ended("committed"))
+
+    outcome = await _end(call, work) or "committed"
+    if isinstance(outcome, PhantomError):
+        return failures.answer(outcome)
+    if outcome != "committed":
+        raise NotFound("there is no such transaction: it has been rolled back")
+    return json_response(Ended(outcome))
 
 
 async def rollback(call: Call[None]) -> Response:
-    await _in_lease(call, lambda session: session.rollback())
+    def work(lease: Lease) -> None:
+        lease.session.rollback()
+        lease.receipt = TokenReceipt(lease.token)
+
+    if await _end(call, work) == "committed":
+        raise NotFound("there is no such transaction: it has been committed")
     return json_response(Ended("rolled_back"))
 
 
-async def _in_lease(call: Call[None], work: Callable[[Session], None]) -> None:
-    service = call.service
+async def _end(call: Call[None], work: Callable[[Lease], None]) -> Outcome:
+    """Ends the transaction by `work`, which waits for no turn since others may wait for its locks. If it has ended
+    before, returns how. Raises NotFound if that is not known."""
+    service, token = call.service, call.path.token
     caller = service.caller(call.request)
-    await service.run_for(caller, work, lambda: left(call.request), service.leases.find(call.path.token, caller))
+    try:
+        lease = service.leases.find(token, caller)
+    except NotFound:
+        if (outcome := service.leases.outcome(token, caller)) is not None:
+            return outcome
+        await asyncio.to_thread(service.require)             # the leader may have the receipt, which is kept for a day
+        if not TokenReceipt(token).is_there(service.database):
+            raise
+        return "committed"
+    await service.run_for(caller, lambda _: work(lease), lambda: left(call.request), lease, needs_turn=False)
+    return None
 
 
 OPERATIONS = (

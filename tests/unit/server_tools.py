@@ -19,7 +19,7 @@ from starlette.routing import Mount
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.server import ServerOptions, application
-from phantomdb.server.connections import TimedHttpProtocol
+from phantomdb.server.connections import http_config
 from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.listening import listen
 from phantomdb.server.service import Service
@@ -56,9 +56,8 @@ def served(setup: str = ITEMS, below: str = "", **options: Any) -> Iterator[Clie
         if setup:
             db.sql(setup)
         app = application(db, ServerOptions(**options))
-        server = uvicorn.Server(uvicorn.Config(
-            Starlette(routes=[Mount(below, app)]) if below else app, http=TimedHttpProtocol, log_config=None,
-            timeout_keep_alive=60))
+        outer = Starlette(routes=[Mount(below, app)]) if below else app
+        server = uvicorn.Server(http_config(outer, app.state.service.admission))
         thread = threading.Thread(target=server.run, args=([at],))
         thread.start()
         try:

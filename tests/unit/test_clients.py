@@ -442,7 +442,7 @@ def test_a_key_counts_until_it_is_removed(tmp_path: Path) -> None:
             db.sql("CREATE TABLE item (id integer)")
             key = keys.add(tmp_path, "reports", Role.READER)
             for _ in range(3):                               # from now on nobody is let in without one
-                with pytest.raises(phantomdb.PhantomError, match="unauthorized|keys have changed"):
+                with pytest.raises(Unauthorized):
                     db.sql("SELECT * FROM item")
             with pytest.raises(Unauthorized, match="a key is needed"):
                 phantomdb.connect(f"phantomdb://127.0.0.1:{port}").sql("SELECT 1")
@@ -453,7 +453,7 @@ def test_a_key_counts_until_it_is_removed(tmp_path: Path) -> None:
                 db.sql("INSERT INTO item VALUES (1)")
             keys.remove(tmp_path, "reports")
             keys.add(tmp_path, "other", Role.READER)
-            with pytest.raises(phantomdb.PhantomError, match="keys have changed"):
+            with pytest.raises(Unauthorized):
                 db.sql("SELECT * FROM item")
         server.close()
 

@@ -8,7 +8,6 @@ import sys
 import threading
 import time
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Any
@@ -21,18 +20,18 @@ from waiting import until
 import phantomdb
 from phantomdb.protocol import curve, frames, link, values
 from phantomdb.client.database import RemoteDatabase
-from phantomdb.client.errors import ConnectionLost, Unauthorized
+from phantomdb.client.errors import Unauthorized
 from phantomdb.protocol.link import Link, SealedLink
 from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.roles import Role
 from phantomdb.server import keys
-from phantomdb.server.node import gate, loop
+from phantomdb.server.node import gate, loop, server_state
 from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.node.peer import UNREAD_BYTES, WAITING_BYTES, Peer
-from phantomdb.server.node.sending import Sender
+from phantomdb.server.node.sending import STRANGER_BYTES_MAX, Sender
 
 ANSWERS_BYTES = 1 << 21                                      # more than are written at a time
 NEAR, FAR = "127.0.0.1", "127.0.0.2"                         # the second one counts as another machine
@@ -107,7 +106,7 @@ def test_a_renewed_key_counts_for_the_next_connection(served: Served) -> None:
         db.sql("SELECT 1")
         keys.remove(served.folder, "shop")
         new = keys.add(served.folder, "shop", Role.WRITER)
-        with pytest.raises(phantomdb.PhantomError, match="keys have changed"):
+        with pytest.raises(Unauthorized, match="was removed"):
             db.sql("SELECT 1")
     with pytest.raises(Unauthorized, match="was removed"):
         served.connect(served.far, old, served.public)
@@ -217,19 +216,18 @@ def is_ended(line: socket.socket) -> bool:
 
 
 def test_a_stranger_may_send_little(served: Served) -> None:
-    with closing(socket.create_connection(served.near, 10)) as line:
-        line.sendall(frames.greeting() + frames.ready(b"DEALER") + b"\x02" + (1 << 27).to_bytes(8, "big"))
-        assert is_ended(line)
     line = Link(served.near)
+    line.send([0, "hello", {"version": 1, "key": "x" * STRANGER_BYTES_MAX}])
+    assert line.answer(0)[2]["code"] == "limit_exceeded"
     line.send([1, "hello", {"version": 1}])
     assert line.answer(1)[1] == "done"
-    line.send([2, "sql", "SELECT length(?)", ["x" * loop.STRANGER_BYTES_MAX]])
-    assert line.answer(2)[4] == [(loop.STRANGER_BYTES_MAX,)]
+    line.send([2, "sql", "SELECT length(?)", ["x" * STRANGER_BYTES_MAX]])
+    assert line.answer(2)[4] == [(STRANGER_BYTES_MAX,)]
     line.close()
 
 
 def test_a_silent_stranger_is_let_go(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(loop, "STRANGER_S", 0.2)
+    monkeypatch.setattr(server_state, "STRANGER_S", 0.2)
     with served.connect(served.near) as db:
         for beginning in (b"", frames.greeting(), frames.greeting() + frames.ready(b"DEALER"), b"\0"):
             with closing(socket.create_connection(served.near, 10)) as line:
@@ -287,11 +285,11 @@ def nested_objects(size: int) -> bytes:
     extension(values.OBJECT_ID, b"abc"), extension(values.BSON, b"xx"),
     extension(values.BSON, b"\xff\xff\xff\x7f" + bytes(100)),
     extension(values.OBJECT, values.packed(["IndexModel", {"keys": 5}])), nested_objects(60_000)])
-def test_values_that_are_none_end_the_connection_and_no_other(served: Served, damaged: bytes) -> None:
+def test_a_damaged_value_gets_an_error(served: Served, damaged: bytes) -> None:
     with served.connect(served.near) as db:
-        with closing(socket.create_connection(served.near, 10)) as line:
-            line.sendall(frames.greeting() + frames.ready(b"DEALER") + frames.message(b"\x93\x01\xa1x" + damaged))
-            assert is_ended(line)
+        with closing(Link(served.near)) as line:
+            line.socket.sendall(frames.message(b"\x93\x01\xa1x" + damaged))
+            assert line.answer(1)[2]["code"] == InvalidArgument.code
         assert served.server._thread is not None and served.server._thread.is_alive()
         db.sql("SELECT 1")
 
@@ -465,25 +463,3 @@ def test_without_files_others_are_served_on(served: Served, caplog: pytest.LogCa
             assert other.sql("SELECT 1").scalar() == db.sql("SELECT 1").scalar() == 1
     assert len(asked) == 4 and asked[3] - asked[0] >= 3 * 0.05, "it did not ask all the time"
     assert caplog.messages.count("connection") == 3
-
-
-def test_keys_that_are_checked_leave_threads_for_others(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(served.server.gate, "_waiting", threading.Semaphore(1))
-    key = keys.add(served.folder, "ada", Role.READER)
-    other = keys.add(served.folder, "bob", Role.READER)
-    served.connect(served.near, key).close()
-    wrong = key[:-4] + "AAAA"
-    with served.server.gate._checking, ThreadPoolExecutor(1) as pool:          # a key is checked, which takes long
-        waiting = pool.submit(served.connect, served.near, wrong)
-        while served.server.gate._waiting._value:            # to take it would turn the other one away
-            time.sleep(0.001)
-        with pytest.raises(ConnectionLost, match="connect again"):
-            served.connect(served.near, other)
-        with pytest.raises(Unauthorized):
-            served.connect(served.near, "nonsense")
-        served.connect(served.near, key).close()             # is known
-        served.server.gate._checking.release()
-        with pytest.raises(Unauthorized):
-            waiting.result()
-        served.connect(served.near, other).close()
-        served.server.gate._checking.acquire()

@@ -17,6 +17,8 @@ from phantomdb.protocol._ext.zmtp import Frames
 from phantomdb.core.errors import WritesStopped
 from phantomdb.core.query.errors import CheckViolation, ForeignKeyViolation, InsufficientPrivilege, UniqueViolation
 from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S
+from phantomdb.server.admission.authentication import Caller
+from phantomdb.server.admission.client import Client
 from phantomdb.server.node import changes
 from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.loop import NodeServer
@@ -172,7 +174,7 @@ def test_calls_that_are_sent_ahead_are_answered_in_their_order(server: NodeServe
 
 
 def test_a_reader_may_not(server: NodeServer, db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(server.gate, "let_in", lambda *_, **__: ("guest", phantomdb.core.roles.Role.READER, False))
+    monkeypatch.setattr(Client, "identify", lambda *_: Caller("guest", phantomdb.core.roles.Role.READER))
     with phantomdb.connect(db.path) as reader:
         for _ in range(3):
             with pytest.raises(InsufficientPrivilege):

@@ -206,18 +206,15 @@ def test_other_calls_are_left_for_the_usual_way(call: Any) -> None:
 
 
 def test_damaged_calls_at_random() -> None:
-    """Each ends in an answer, is left for the general path, or is refused."""
-    chance, refused = random.Random(1), 0
+    """Each ends in an answer, or is left for the general path, which reports the damage."""
+    chance, left = random.Random(1), 0
     for _ in range(2000):
         data = bytearray(frames.message(packed([1, "run", 3, [some_value(chance, 3)]])))
         for _ in range(chance.randrange(1, 4)):
             data[chance.randrange(len(data))] = chance.randrange(256)
         with Server() as server:
-            try:
-                server.serve(bytes(data[:chance.randrange(1, len(data) + 1)]))
-            except (CorruptionError, LimitExceeded):
-                refused += 1
-    assert refused
+            left += server.serve(bytes(data[:chance.randrange(1, len(data) + 1)])) is not None
+    assert 0 < left < 2000
 
 
 def test_a_client_that_does_not_read() -> None:

@@ -31,6 +31,7 @@ from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.roles import Role
 from phantomdb.frontends.document.wire.connection import DocumentConnection
+from phantomdb.server.admission.client import Client, Origin
 from phantomdb.server.keys import FILE_NAME, KeyRing, add
 from phantomdb.server.node import gate
 from phantomdb.server.node.loop import NodeServer
@@ -304,7 +305,8 @@ def test_what_is_no_message_ends_the_connection(served: tuple[Database, str], da
     port = int(served[1].rpartition(":")[2])
     with socket.create_connection(("127.0.0.1", port), 10) as connection:
         connection.sendall(data)
-        assert connection.recv(100) == b""
+        said = b"".join(iter(lambda: connection.recv(1000), b""))
+        assert not said or b"a message may have" in said
 
 
 def test_an_old_client_asks_by_a_query(served: tuple[Database, str]) -> None:
@@ -323,7 +325,10 @@ def ask(connection: DocumentConnection, command: dict[str, Any]) -> dict[str, An
 
 def test_what_nobody_waits_for_is_stopped(client: Any, served: tuple[Database, str]) -> None:
     client.main.item.insert_many([{"_id": number} for number in range(3000)])
-    connection = DocumentConnection(lambda key: served[0].session(), WireNode(SERVERS[served[1]], is_encrypted=False))
+    server = SERVERS[served[1]]
+    node = WireNode(server, Client(server.admission, server.admission.programs, "mongodb", Origin(), print),
+                    is_encrypted=False)
+    connection = DocumentConnection(node.log_in, node)
     timer = threading.Timer(0.3, connection.interrupt)
     timer.start()
     answer = ask(connection, {"aggregate": "item", "cursor": {}, "pipeline": [

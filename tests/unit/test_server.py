@@ -141,7 +141,7 @@ def test_metrics(client: Client) -> None:
     found = client.get("/metrics")
     assert found.headers["content-type"].startswith("text/plain")
     assert 'phantomdb_requests_total{method="POST",route="/sql",status="200"}' in found.text
-    assert "phantomdb_requests_running 1.0" in found.text and "phantomdb_store_" in found.text
+    assert "phantomdb_requests_running 0.0" in found.text and "phantomdb_store_" in found.text
     assert "secret-name" not in found.text
 
 

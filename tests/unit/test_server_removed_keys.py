@@ -18,6 +18,7 @@ from waiting import until
 
 from phantomdb.core.roles import Role
 from phantomdb.server import keys
+from phantomdb.server.admission.turns import Turn
 
 WATCHED = "subscription { itemById(id: 1) { name } }"
 Headers = dict[str, str]
@@ -100,26 +101,22 @@ def test_streams_and_pages(client: Client, folder: Path) -> None:
 
 @pytest.mark.parametrize("page", [1, 2])
 def test_a_page_that_waits_for_its_turn(folder: Path, page: int) -> None:
-    """Its result ends meanwhile. The turn that it then gets is given back, or the server would lose a thread."""
+    """Its result ends meanwhile. It leaves the queue, or the server would lose a turn."""
     leaver, stayer = headers(folder, "leaver"), headers(folder, "stayer")
     body = {"sql": "SELECT n FROM generate_series(1, 100) AS s(n)", "limit": 5}
     with served(keys_folder=str(folder), threads=1) as client, ThreadPoolExecutor(1) as pool:
         service = client.service
         address = client.post("/sql", json=body, headers=leaver).json()["next"]
-        with service.database.transaction() as holder, ThreadPoolExecutor(1) as other_pool:
-            holder.sql("SELECT pg_advisory_xact_lock(1)")
-            blocked = other_pool.submit(client.sql, "SELECT pg_advisory_xact_lock(1)", headers=stayer)
-            until(lambda: service.running)
-            answer = (pool.submit(client.post, "/sql", json=body, headers=leaver) if page == 1 else
-                      pool.submit(client.get, address, headers=leaver))
-            until(lambda: service.waiting)
-            keys.remove(folder, "leaver")
-            until(lambda: len(service.flows) == 1)           # only the blocked statement is left
-            time.sleep(0.2)                                  # for its thread to end
-            holder.rollback()
-            blocked.result()
+        until(lambda: not service.running)
+        other = Turn(service.limits.turns, is_reader=False, may_hold_locks=False)
+        assert other.try_start()
+        answer = (pool.submit(client.post, "/sql", json=body, headers=leaver) if page == 1 else
+                  pool.submit(client.get, address, headers=leaver))
+        until(lambda: service.waiting)
+        keys.remove(folder, "leaver")
         assert answer.result().json()["error"]["code"] == "statement_cancelled"
-        assert service.running == 0 and client.rows("SELECT 1", headers=stayer) == [[1]]
+        other.end()
+        assert service.running == service.waiting == 0 and client.rows("SELECT 1", headers=stayer) == [[1]]
 
 
 def test_transactions(client: Client, folder: Path) -> None:
@@ -143,7 +140,7 @@ def test_statements_that_run(client: Client, folder: Path) -> None:
     with ThreadPoolExecutor(1) as pool:
         answer = pool.submit(httpx.post, client.base_url.join("/sql"), json={"sql": text},
                              headers=headers(folder, "leaver"), timeout=30)
-        until(lambda: client.service.running)
+        until(lambda: client.service.limits.turns.blocked)
         keys.remove(folder, "leaver")
         assert answer.result().status_code != 200
     client.post(f"/transactions/{stayer['phantom-transaction']}/commit", headers=stayer)

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import CommitUnknown, CorruptionError, NotLeader, PhantomError
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.roles import Role
+from phantomdb.frontends.document.errors import DocumentTooLarge
 from phantomdb.frontends.document.pipelines import writes
 from phantomdb.frontends.document.sizes import limited_sizes
 from phantomdb.frontends.document.values import Document
@@ -21,7 +23,7 @@ from phantomdb.frontends.document.wire import changes, collections, definitions,
 from phantomdb.frontends.document.wire.command import Command, session_of
 from phantomdb.frontends.document.wire.context import Context
 from phantomdb.frontends.document.wire.failures import AuthenticationFailed, CommandNotFound, failure
-from phantomdb.frontends.document.wire.messages import Request, answer, has_message, heartbeat, requests
+from phantomdb.frontends.document.wire.messages import Request, answer, answer_to_head, has_message, heartbeat, requests
 from phantomdb.frontends.document.wire.shared import Shared
 
 if TYPE_CHECKING:
@@ -34,14 +36,16 @@ _COMMANDS: dict[str, Run] = {
     **collections.COMMANDS, **changes.COMMANDS, **many.COMMANDS, **definitions.COMMANDS, **profile.COMMANDS}
 _READS = {"find", "count", "distinct", "explain", "listDatabases", "listCollections", "listIndexes", "collStats"}
 _SESSION_ENDS = ("endSessions", "killSessions", "killAllSessions")
+# They read no data, or end something, so they never wait for a turn.
+_CONTROL = {*server.HELLOS, *_SESSION_ENDS, "buildInfo", "buildinfo", "saslStart", "ping", "refreshSessions", "logout",
+            "killCursors", "commitTransaction", "abortTransaction"}
 
 
 class DocumentConnection:
-    """`login`: (key or None) -> core session. `last`: the name of the last command, and of its error or None."""
+    """`login`: (key or None) -> core session."""
 
     def __init__(self, login: Callable[[str | None], Session], node: Node) -> None:
         self.is_open = True
-        self.last: tuple[str, str | None] = "", None
         self._login, self._node, self._received = login, node, bytearray()
         self._context: Context | None = None                 # None until the login
         self._credentials: Request | None = None             # the login, for the leader if commands are forwarded
@@ -58,6 +62,21 @@ class DocumentConnection:
     @property
     def has_more(self) -> bool:
         return has_message(self._received)
+
+    @property
+    def pending_bytes(self) -> int:
+        """How much has arrived of a message that is not complete."""
+        return 0 if self.has_more else len(self._received)
+
+    def refusal(self, error: PhantomError) -> bytes:
+        """The answer to a message that is too large to be read."""
+        def refuse() -> bytes:
+            raise DocumentTooLarge(str(error))
+
+        try:
+            return self._node.admit("unreadable", refuse, self._running, is_statement=False)
+        except PhantomError as refused:
+            return answer_to_head(self._received, failure(refused))
 
     def answer_at_once(self, data: bytes) -> bytes | None:
         """The answer to a driver's heartbeat, which must not wait for other commands: a driver takes a late answer for
@@ -78,16 +97,17 @@ class DocumentConnection:
     # ---------------------------------------------------------------- answers
 
     def _answer(self, request: Request) -> bytes:
-        command, self._running, self.last = None, Cancellation(), ("", None)
+        command, self._running = None, Cancellation()
         try:
             command = Command(document := request.document())
-            self.last = command.name, None
-            reply = self._here_or_at_leader(request, command, document)
+            is_statement = command.name not in _CONTROL
+            reply = self._node.admit(
+                "other" if is_statement and command.name not in _COMMANDS else command.name,
+                partial(self._here_or_at_leader, request, command, document), self._running, is_statement=is_statement)
         except (CorruptionError, MemoryError):
             raise
         except Exception as error:                           # noqa: BLE001 - the client gets it
-            failed = failure(error, command)
-            self.last, reply = (self.last[0], failed["codeName"]), answer(request, failed)
+            reply = answer(request, failure(error, command))
         self._running = Cancellation()                       # a cursor keeps the command's, and outlives the connection
         return reply if request.is_answered else b""
 
@@ -176,6 +196,8 @@ class DocumentConnection:
         try:
             self._enter(key)
         except PhantomError as error:
+            if error.retry:                                  # the key may be right
+                raise
             raise AuthenticationFailed(str(error)) from None
         self._credentials = request
         return {"conversationId": 1, "done": True, "payload": b"", "ok": 1.0}
@@ -183,6 +205,7 @@ class DocumentConnection:
     def _enter(self, key: str | None) -> Context:
         session = self._login(key)
         self._context = Context(session.another(), session.engine.shared(Shared))
+        self._node.on_removal(self._context.shared.end_user)
         return self._context
 
     # ---------------------------------------------------------------- sessions

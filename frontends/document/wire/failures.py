@@ -21,6 +21,9 @@ _NUMBERS: tuple[tuple[type[Exception], int, str], ...] = (
     (DatabaseClosed, 91, "ShutdownInProgress"), (LimitExceeded, 257, "TransactionTooLarge"),
     (RecursionError, 15, "Overflow"), (TypeError, 14, "TypeMismatch"), (ValueError, 2, "BadValue"),
     (PyMongoError, 2, "BadValue"), (BSONError, 22, "InvalidBSON"))
+# The same for the server's refusals, by their codes.
+_REFUSALS = {"unauthorized": (13, "Unauthorized"), "forbidden": (13, "Unauthorized"),
+             "overloaded": (365, "TemporarilyUnavailable")}
 _ELSEWHERE = (NotLeader, CommitUnknown, DatabaseClosed)      # another node may answer, or this one later
 
 
@@ -70,8 +73,7 @@ def failure(error: BaseException, command: Command | None = None) -> dict[str, A
         reply |= {name: value for name, value in (error.details or {}).items()
                   if name in ("keyPattern", "keyValue", "errInfo")}
     else:
-        is_refused = getattr(error, "code", None) in ("unauthorized", "forbidden")       # by login()
-        number, name = (13, "Unauthorized") if is_refused else next(
+        number, name = _REFUSALS.get(getattr(error, "code", "")) or next(
             ((number, name) for kind, number, name in _NUMBERS if isinstance(error, kind)), (8, "UnknownError"))
         reply |= {"code": number, "codeName": name}
     if command is not None and (label := _label(error, command)):
@@ -85,7 +87,8 @@ def _label(error: BaseException, command: Command) -> str | None:
             return "TransientTransactionError"
         if command.number is not None:                       # a receipt tells the next node whether it was committed
             return "RetryableWriteError"
-    elif command.is_in_transaction and isinstance(error, RetryableConflict | NoSuchTransaction):
+    elif command.is_in_transaction and (isinstance(error, RetryableConflict | NoSuchTransaction) or getattr(
+            error, "code", None) == "overloaded"):
         return "TransientTransactionError"
     if command.name == "getMore" and isinstance(error, (*_ELSEWHERE, FeedLost)):
         return "ResumableChangeStreamError"

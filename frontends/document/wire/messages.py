@@ -129,6 +129,14 @@ def answer(request: Request, document: dict[str, Any]) -> bytes:
     return _HEAD.pack(_HEAD.size + 5 + len(body), 0, request.number, MESSAGE) + _TWO.pack(0, 0) + body
 
 
+def answer_to_head(received: bytearray, document: dict[str, Any]) -> bytes:
+    """The answer to the request of which only the beginning was received."""
+    if len(received) < _HEAD.size:
+        return b""
+    _, number, _, kind = _HEAD.unpack_from(received)
+    return answer(Request(number, kind, True, b"", {}, b""), document)
+
+
 def refused(data: bytes, why: str) -> bytes:
     """Answers to the requests of a client that is not allowed to connect."""
     return b"".join([answer(request, {"ok": 0.0, "errmsg": why, "code": 13, "codeName": "Unauthorized"})

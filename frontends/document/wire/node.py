@@ -45,4 +45,14 @@ class Node(Protocol):
                  failed: Callable[[BaseException], Document]) -> Document | None:
         """Runs `work`, or gives the answer that its receipt has. None: it has run, and its answer is not kept."""
 
+    def admit(self, name: str, work: Callable[[], bytes], running: Cancellation, *, is_statement: bool) -> bytes:
+        """Runs a command within the server's limits, and logs it under `name`. Only a statement waits for its turn and
+        has a time limit. It refuses with the codes "unauthorized" and "overloaded"."""
+
+    def open_transaction(self) -> Callable[[], None]:
+        """Counts a transaction until the returned function is called. It refuses with the code "overloaded"."""
+
+    def on_removal(self, end: Callable[[str], None]) -> None:
+        """Has `end` called with the user's name when the connection's key is removed, even after it has closed."""
+
     def close(self) -> None: ...

@@ -41,6 +41,7 @@ class ClientSession:
     def __init__(self, user: str, identity: bytes) -> None:
         self.name = user.encode() + b"\0" + identity         # of its receipts
         self.transaction: Context | None = None
+        self._uncount: Callable[[], None] = lambda: None     # takes the transaction off the server's count
         self._mutex = threading.Lock()
         self._number = -1                                    # the newest one
         self._is_committed = False                           # the transaction of that number; it may have no receipt
@@ -89,8 +90,13 @@ class ClientSession:
         is_used = number == self._number
         if self._advance(node, context, number) or is_used:
             raise ConflictingOperationInProgress(f"txnNumber {number} has already been used in this session")
-        context.session.begin()
-        self.transaction = context
+        uncount = node.open_transaction()
+        try:
+            context.session.begin()
+        except BaseException:
+            uncount()
+            raise
+        self.transaction, self._uncount = context, uncount
 
     def require(self, node: Node, context: Context, number: int) -> Context:
         """The open transaction of this number. NoSuchTransaction, TransactionCommitted."""
@@ -120,6 +126,7 @@ class ClientSession:
         """Rolls back the open transaction, if there is one."""
         context, self.transaction = self.transaction, None
         if context is not None:
+            self._uncount()
             context.shared.cursors.kill_of_transaction(context.session)
             context.session.close()
 

@@ -38,6 +38,11 @@ class Shared:
                 self._timer.name, self._timer.daemon = "phantomdb-expire", True
                 self._timer.start()
 
+    def end_user(self, name: str) -> None:
+        """Ends the transactions and cursors of a user whose key was removed."""
+        self.sessions.kill(lambda user, _: user == name)
+        self.cursors.kill(lambda _, cursor: cursor.user == name)
+
     def expire(self, now_s: float) -> None:
         self.cursors.expire(now_s)
         self.sessions.expire(now_s)

@@ -11,8 +11,8 @@ cdef class QuickAnswers:
     cdef bytearray unsent
     cdef object waiting
     cdef object put
-    cdef object gate
-    cdef public int generation_checked
+    cdef object keys
+    cdef public long long generation_checked
     cdef public bint is_sealed
     cdef dict statements
     cdef public bint is_ready
@@ -20,9 +20,12 @@ cdef class QuickAnswers:
     cdef public bint is_inside
     cdef public int state
     cdef public dict calls
+    cdef public size_t count         # of the calls answered here, until its reader resets it
     cdef public object strict_ts     # of a cluster node: returns 0 when its data may be stale; None: not a node
     cdef bint is_free(self) except -1
+    cdef bint next(self, Frame *frame) except -1
     cdef int send(self, const char *data, size_t size) except -1
     cdef bint answer(self, const Frame *frame, Buffer *out) except -1
+    cdef bint run(self, object number, object name, object parameters, size_t size, Buffer *out) except -1
     cdef bint answer_by(self, object function, tuple arguments, Buffer *out) except -1
     cdef int write(self, object number, list rows, str tag, Buffer *out) except -1

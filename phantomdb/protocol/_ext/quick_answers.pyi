@@ -8,7 +8,7 @@ from phantomdb.protocol._ext.zmtp import Frames
 
 _Call: TypeAlias = Callable[..., tuple[Any, ...] | bool | None]
 
-class _Gate(Protocol):
+class _Keys(Protocol):
     generation: int
 
 class QuickAnswers:
@@ -34,12 +34,13 @@ class QuickAnswers:
     is_inside: bool
     is_sealed: bool
     state: int
+    count: int
     generation_checked: int
     handle: int
     calls: dict[str, _Call]
     strict_ts: Callable[[], int] | None
     def __init__(self, frames: Frames, codec: Codec, handle: int, mutex: Lock, unsent: bytearray, waiting: Sized,
-                 put: Callable[[bytes], object], gate: _Gate) -> None:
+                 put: Callable[[bytes], object], keys: _Keys) -> None:
         """`mutex` guards the other arguments: the bytes not yet sent, the calls that wait, and the function that queues
         more bytes."""
     @property

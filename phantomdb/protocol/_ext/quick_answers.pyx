@@ -43,10 +43,10 @@ cdef class _Statement:
 
 cdef class QuickAnswers:
     def __init__(self, Frames frames not None, Codec codec not None, int handle, mutex, bytearray unsent not None,
-                 waiting, put, gate):
+                 waiting, put, keys):
         self.frames, self.codec, self.statements, self.calls = frames, codec, {}, {}
         self.handle, self.mutex, self.unsent, self.waiting, self.put = handle, mutex, unsent, waiting, put
-        self.gate, self.generation_checked = gate, gate.generation
+        self.keys, self.generation_checked = keys, keys.generation
 
     def learn(self, int number, tuple classes, read, bytes version not None, str tag not None, other not None):
         cdef _Statement statement = _Statement.__new__(_Statement)
@@ -65,7 +65,7 @@ cdef class QuickAnswers:
     cdef bint is_free(self) except -1:
         """Under the mutex: whether the next call may be answered here."""
         return (self.is_ready and not self.is_busy and not self.unsent
-                and self.generation_checked == self.gate.generation and (self.strict_ts is None or self.strict_ts()))
+                and self.generation_checked == self.keys.generation and (self.strict_ts is None or self.strict_ts()))
 
     def serve(self):
         cdef char storage[STACK_BYTES]
@@ -80,7 +80,7 @@ cdef class QuickAnswers:
             count = self.frames.read(self.handle)
             if count == 0:
                 return 0
-            while self.frames.next(&frame):
+            while self.next(&frame):
                 if not self.answer(&frame, &out):
                     self.frames.at = frame.start
                     break
@@ -91,6 +91,13 @@ cdef class QuickAnswers:
             self.mutex.release()
             buffer_free(&out)
         return count if len(self.frames) or self.frames.answers else None
+
+    cdef bint next(self, Frame *frame) except -1:
+        """False also if the frame cannot be read: the general path meets it again, and answers."""
+        try:
+            return self.frames.next(frame)
+        except Exception:
+            return False
 
     def finish(self, bytes message not None):
         self.mutex.acquire()
@@ -134,24 +141,37 @@ cdef class QuickAnswers:
         """False: the call needs the general path, and `out` is unchanged."""
         cdef const char *p = frame.body
         cdef const char *end = frame.body + frame.size
+        cdef Py_ssize_t count
+        cdef bint is_run, is_answered
+        if frame.is_command or frame.size > CALL_BYTES_MAX:
+            return False
+        try:
+            count = take_list(&p, end)
+            if count < 2:
+                return False
+            number = self.codec.take(&p, end, 1)
+            is_run = count == CALL_ITEMS and end - p >= 4 and memcmp(p, b"\xa3run", 4) == 0
+            if is_run:
+                p += 4
+                name, arguments = self.codec.take(&p, end, 1), self.codec.take(&p, end, 1)
+            else:
+                name = self.codec.take(&p, end, 1)
+                call = self.calls.get(name) if type(name) is str else None
+                if call is None:
+                    return False
+                arguments = [self.codec.take(&p, end, 1) for _ in range(count - 2)]
+        except Exception:                                    # the general path will meet it again and report it
+            return False
+        is_answered = p == end and (self.run(number, name, arguments, frame.size, out) if is_run else
+                                    self.answer_by(call, (number, *arguments), out))
+        self.count += is_answered
+        return is_answered
+
+    cdef bint run(self, object number, object name, object parameters, size_t size, Buffer *out) except -1:
+        """As answer(), for the call "run" of `size` bytes."""
         cdef size_t before = out.size
         cdef _Statement statement
-        cdef Py_ssize_t count = -1 if frame.is_command or frame.size > CALL_BYTES_MAX else take_list(&p, end)
-        if count < 2:
-            return False
-        number = self.codec.take(&p, end, 1)
-        if end - p < 4 or memcmp(p, b"\xa3run", 4) != 0:
-            name = self.codec.take(&p, end, 1)
-            call = self.calls.get(name) if type(name) is str else None
-            if call is None:
-                return False
-            arguments = [self.codec.take(&p, end, 1) for _ in range(count - 2)]
-            return p == end and self.answer_by(call, (number, *arguments), out)
-        if count != CALL_ITEMS:
-            return False
-        p += 4
-        name, parameters = self.codec.take(&p, end, 1), self.codec.take(&p, end, 1)
-        if type(name) is not int or type(parameters) is not list or p != end:
+        if type(name) is not int or type(parameters) is not list:
             return False
         statement = self.statements.get(name)
         if statement is None:
@@ -159,13 +179,13 @@ cdef class QuickAnswers:
             if statement is None:
                 return False
         if statement.read is None or self.is_inside:
-            return frame.size <= CHANGE_BYTES_MAX and self.answer_by(statement.other, (number, parameters), out)
+            return size <= CHANGE_BYTES_MAX and self.answer_by(statement.other, (number, parameters), out)
         try:
             rows = statement.read(None, parameters, statement.version)
             if type(rows) is not list:
                 return False
             self.write(number, <list> rows, statement.tag, out)
-        except Exception:                                    # the general path will meet it again and report it
+        except Exception:                                    # as above
             out.size = before
             return False
         return True

@@ -4,9 +4,10 @@
     server_state.py  what the connections share
     quick.py   the requests that this thread answers itself
     changes.py ... and the commits that it begins
-    gate.py    authentication by keys
+    gate.py    the server's key, for encrypted connections
     peer.py    one connection: its session, its transaction, its requests
-    wire_peer.py  a connection that speaks MongoDB's protocol instead (frontends/document/wire)
+    unreadable.py  its messages that are damaged or too large
+    wire_peer.py  a connection that speaks MongoDB's protocol instead (wire_node.py), or a plug-in's (plugins.py)
     shared.py  the process that serves a folder to the programs of one machine
 
 This package imports no web server.

@@ -21,9 +21,13 @@ from phantomdb.core.query.session_state import require
 from phantomdb.core.roles import Role
 from phantomdb.core.stopping import thread
 from phantomdb.core.storage.transactions import ISOLATIONS
-from phantomdb.protocol.answers import VERSION, Answer, Documents, Done, Failure, Item, Page, Rows, Subscribed, Wire
-from phantomdb.protocol.errors import Unauthorized, described
+from phantomdb.protocol.answers import (
+    MESSAGE_BYTES_MAX, VERSION, Answer, Documents, Done, Failure, Item, Page, Rows, Subscribed, Wire,
+)
+from phantomdb.protocol.errors import described
 from phantomdb.protocol.types import type_to_wire
+from phantomdb.server.admission.client import Kind
+from phantomdb.server.node import unreadable
 from phantomdb.server.node.quick import QuickCalls
 from phantomdb.server.node.receipts import Holder, Receipts
 from phantomdb.server.node.session_calls import SessionCalls
@@ -32,6 +36,7 @@ from phantomdb.server.node.streams import Stream, opened
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
     from phantomdb.protocol._ext.quick_answers import QuickAnswers
+    from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 
 PAGE_ROWS = 10_000                       # in an answer; the rest waits for "next"
@@ -43,6 +48,10 @@ _KEY_VALUE = (*_READING_KEYS, "snapshot", "put", "delete", "write", "delete_rang
 _OF_TRANSACTION = ("get_for_update",)
 # Calls that may write, and so must take effect only once.
 _CHANGING = frozenset(("sql", "run", "many", "commit", "graphql", "documents", "kv", "load", "copy", "import"))
+# All other calls are statements.
+_KINDS = (dict.fromkeys(("hello", "cluster", "outcome", "commit", "rollback", "forget", "item"), Kind.CONTROL)
+          | dict.fromkeys(("load", "copy", "script", "import", "export", "database"), Kind.TRANSFER))
+_STATEMENT = Kind.STATEMENT
 # Methods of the database, and the role that each needs.
 _DATABASE = {"stats": Role.READER, "sync": Role.WRITER, "flush": Role.ADMIN, "compact": Role.ADMIN,
              "verify": Role.ADMIN, "checkpoint": Role.ADMIN}
@@ -53,21 +62,22 @@ _DOCUMENTS = frozenset("""
     create_collection list_collection_names list_collections drop_collection command""".split())
 
 
-class Client(Holder, Protocol):
+class Connection(Holder, Protocol):
     """A connection, as far as its calls are concerned."""
 
     quick: QuickAnswers
+    client: Client
+    message_bytes_max: int
 
     def admit(self) -> None: ...
 
 
 class Calls(SessionCalls):
-    """The calls of one connection; one runs at a time. `is_trusted`: the operating system has identified the user."""
+    """The calls of one connection; one runs at a time."""
 
-    def __init__(self, server: ServerState, peer: Client, *, is_trusted: bool, is_far: bool = False) -> None:
-        super().__init__(server.database)
-        self._server, self._peer, self._is_trusted, self._is_far = server, peer, is_trusted, is_far
-        self._key: str | None = None                         # the client's API key
+    def __init__(self, server: ServerState, peer: Connection) -> None:
+        super().__init__(server.database, peer.client)
+        self._server, self._peer = server, peer
         self._takes_arrow = self._reads_anywhere = False
         self._max_staleness_s = 0.0
         self._settings: dict[str, str] = {}                  # of the session, as the client knows them
@@ -83,16 +93,20 @@ class Calls(SessionCalls):
         self._by_name: dict[str, Callable[..., Answer]] = {
             name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")}
 
-    @property
-    def is_welcome(self) -> bool:
-        return self._is_trusted or self._server.gate.knows(self._key)
-
     def run(self, name: str, arguments: list[Any], number: Any = 0) -> Wire:
         """Raises any error of the database, and InvalidArgument if the arguments do not fit the call."""
-        generation = self._server.gate.generation
+        generation = self._server.admission.keys.generation  # before the key is checked
+        if name == unreadable.NAME and arguments and isinstance(arguments[0], Exception):
+            self.client.note(name, described(arguments[0])["code"], 0.0)
+            raise arguments[0]
+        # A repeated call may have taken effect, so it must not be refused.
+        is_repeated = self.receipts is not None and self.receipts.has(number)
+        kind = Kind.CONTROL if is_repeated else _KINDS.get(name, _STATEMENT)
+        return self.client.run(name if name in self._by_name else "other", lambda: self._run(
+            name, arguments, number, generation), self._interruption, kind, self.may_hold_locks)
+
+    def _run(self, name: str, arguments: list[Any], number: Any, generation: int) -> Wire:
         if name not in ("hello", "cluster"):
-            if not self.is_welcome:
-                raise Unauthorized("keys have changed since this connection was made")
             _ = self.session
         self.generation_checked = generation
         for session in (self._session, self._inner):
@@ -114,6 +128,8 @@ class Calls(SessionCalls):
             return self._called(name, call, arguments)
         except NotLeader as error:                           # a write on a follower
             raise error if home is None else home.named(error) from None
+        finally:
+            self.count_transaction()
 
     @staticmethod
     def _called(name: str, call: Callable[..., Answer], arguments: list[Any]) -> Wire:
@@ -148,6 +164,7 @@ class Calls(SessionCalls):
     def close(self) -> None:
         """Close everything, in reverse order of the lines below. An error is raised only after all steps have run."""
         with contextlib.ExitStack() as ends:
+            ends.callback(self.client.set_in_transaction, False)
             if self._identity is not None:
                 ends.callback(self._server.sessions.leave, self._identity, self._peer)
             if self._session is not None:
@@ -169,11 +186,7 @@ class Calls(SessionCalls):
             raise InvalidArgument(f"this server speaks version {VERSION} of the protocol")
         if self._session is not None:                        # nothing would close the first session
             raise InvalidArgument("this connection already has a session; open another connection")
-        name, role = "local", Role.ADMIN
-        if not self._is_trusted:
-            key = str(greeting.get("key") or "")
-            name, role, by_key = self._server.gate.let_in(key, is_far=self._is_far)
-            self._key = key if by_key else None
+        name, role, _ = self.client.log_in(str(greeting.get("key") or ""))
         session = self.database.session(greeting.get("database") or "main", name, role)
         self.sql = session.frontend("sql")
         self._session = session
@@ -186,9 +199,11 @@ class Calls(SessionCalls):
             self._identity = identity
             self.receipts = Receipts(self.database, self._session, identity, greeting.get("window", 1))
             if self._server.sessions.is_sweep_due:
-                self._server.pool.submit(self._server.sessions.sweep)
+                self._server.submit(self._server.sessions.sweep)
         self._peer.admit()
         about = {"version": VERSION, "server": f"PhantomDB {__version__}", "role": str(role)}
+        if self._peer.message_bytes_max != MESSAGE_BYTES_MAX:
+            about["message_bytes_max"] = self._peer.message_bytes_max
         if self._server.home is not None and (member := self._server.home.member) is not None:
             about["nodes"] = member.clients()
         return Done(about)
@@ -203,9 +218,8 @@ class Calls(SessionCalls):
         home = self._server.home
         if home is None:
             raise InvalidArgument("this server only serves programs on its own machine")
-        if not (self._is_trusted or home.is_node(what, arguments)):
-            _, role, _ = self._server.gate.let_in(key, is_far=self._is_far)
-            require(role, Role.ADMIN, "ask nodes")
+        if not home.is_node(what, arguments):
+            require(self.client.identify(key).role, Role.ADMIN, "ask nodes")
         self._peer.admit()                                   # the answer may take longer than STRANGER_S
         return Done(home.asked(what, list(arguments)))
 

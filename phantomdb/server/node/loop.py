@@ -4,7 +4,7 @@
                                 '-> any other: a thread of the pool, which answers and takes the connection's next call
 
 A connection runs one call at a time; later calls wait in order, except for "cancel". A connection's first bytes tell
-which protocol it speaks: ours or MongoDB's.
+which protocol it speaks: ours or MongoDB's. The protocol of a plug-in has a port of its own.
 """
 from __future__ import annotations
 
@@ -16,31 +16,32 @@ import socket
 import struct
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.storage.files import forbid_disk_reads
 from phantomdb.core.errors import PhantomError
-from phantomdb.protocol._ext.zmtp import Frames
 from phantomdb.protocol.frames import is_greeting
 from phantomdb.protocol.sockets import ask_whether_alive
+from phantomdb.server.admission.admission import Admission
+from phantomdb.server.admission.client import Origin
 from phantomdb.server.node import gate
-from phantomdb.server.node.gate import Gate
 from phantomdb.server.node.peer import Peer
 from phantomdb.server.node.sending import RECEIVED_BYTES
 from phantomdb.server.node.server_state import ServerState
+from phantomdb.server.node.wire_peer import WirePeer
 
 if TYPE_CHECKING:
     import ssl
 
     from phantomdb.core.database import Database
+    from phantomdb.core.frontend_types import WireFrontend
     from phantomdb.server.cluster.home import Home
     from phantomdb.server.keys import KeyRing
-    from phantomdb.server.node.wire_peer import WirePeer
 
-STRANGER_BYTES_MAX = 1 << 16             # of a message before hello
-STRANGER_S = 10.0                        # the time to say hello
 STRANGERS_MAX = 1000                     # connections before hello; beyond that the oldest is closed
+GUESTS_MAX = 5000                        # connections that stay without a login; the same
+FAILURES_MAX = 100                       # rounds of the loop that fail in a row, after which the port counts as dead
 SENT_BYTES = 1 << 20                     # the send buffer, as far as the system allows
 FIRST_CLIENT_S = 10.0                    # for the program that started the server to connect
 REST_S = 0.5                             # between attempts to accept when file descriptors have run out
@@ -53,15 +54,18 @@ _CREDENTIALS = struct.Struct("3i")
 
 
 class NodeServer(ServerState):
-    """Serves an open database on listening sockets. `keys` are the API keys; while there are none, local users are
-    admitted. `secret` is the key for encrypted connections, which other machines need; `tls` is the same for clients of
-    MongoDB's protocol."""
+    """Serves an open database on listening sockets. `secret` is the key for encrypted connections, which other machines
+    need; `tls` is the same for the other protocols. `plugins` are further listening sockets, each for the protocol of a
+    frontend. Without an `admission` the server has its own, with the API keys `keys` and the default limits."""
 
     def __init__(self, database: Database, listeners: Sequence[socket.socket], keys: KeyRing | None = None,
-                 secret: bytes | None = None, home: Home | None = None, tls: ssl.SSLContext | None = None) -> None:
-        super().__init__(database, Gate(keys, secret), home)
-        self._tls = tls
-        self._listeners = {listener.fileno(): listener for listener in listeners}
+                 secret: bytes | None = None, home: Home | None = None, tls: ssl.SSLContext | None = None, *,
+                 admission: Admission | None = None, plugins: Mapping[socket.socket, WireFrontend] | None = None
+                 ) -> None:
+        super().__init__(database, admission or Admission(keys=keys), secret, home, has_quick_path=bool(listeners))
+        self._tls, self._plugins, self._owns_admission = tls, dict(plugins or {}), admission is None
+        self._listeners = {listener.fileno(): listener for listener in (*listeners, *self._plugins)}
+        self.is_alive = True                                 # False: the loop has ended without being told to
         self._peers: dict[int, Peer | WirePeer | _Newcomer] = {}
         self._waker, self._woken = socket.socketpair()
         self._thread: threading.Thread | None = None
@@ -75,6 +79,7 @@ class NodeServer(ServerState):
         self._epoll.register(self._woken.fileno(), select.EPOLLIN)
         if self.changes.woken >= 0:
             self._epoll.register(self.changes.woken, select.EPOLLIN)
+        self.admission.ports.add(self)
 
     def start(self) -> None:
         self._thread = threading.Thread(target=self.run, name="phantomdb-node", daemon=True)
@@ -85,24 +90,41 @@ class NodeServer(ServerState):
         forbid_disk_reads(True)                              # one client's disk read would stall all others
         try:
             self._run(linger_s)
+        except BaseException:
+            log.exception("a port has died")
+            self.is_alive = False
+            for peer in list(self._peers.values()):          # or their transactions would keep their locks
+                self._drop(peer)
         finally:
             forbid_disk_reads(False)
 
     def _run(self, linger_s: float | None) -> None:
+        failures = 0
         while not self._is_closing:
-            left_s = self._dismiss()
+            left_s = self._dismiss() if self._strangers or self._guests else None
             if linger_s is not None and self.empty_since is not None:
                 wait_s = linger_s if self._has_served else max(linger_s, FIRST_CLIENT_S)
                 left_s = self.empty_since + wait_s - time.monotonic()
                 if left_s <= 0:
                     return
-            if self._rests_until_s:
-                left_s = REST_S if left_s is None else min(left_s, REST_S)
-                if time.monotonic() >= self._rests_until_s:
-                    self._listen(True)
-            events = self._epoll.poll(left_s)
+            try:
+                self._round(left_s)
+                failures = 0
+            except Exception:                                # a fault of ours, which must not end the port
+                failures += 1
+                if failures == FAILURES_MAX:
+                    raise
+                log.exception("port")
+
+    def _round(self, timeout_s: float | None) -> None:
+        if self._rests_until_s:
+            timeout_s = REST_S if timeout_s is None else min(timeout_s, REST_S)
+            if time.monotonic() >= self._rests_until_s:
+                self._listen(True)
+        events = self._epoll.poll(timeout_s)
+        try:
             if events:
-                self.gate.look()
+                self.admission.keys.look()                   # the quick path relies on it
             for number, event in events:
                 peer = self._peers.get(number)
                 if peer is not None:
@@ -111,20 +133,29 @@ class NodeServer(ServerState):
                     self._accept(self._listeners[number])
                 elif number == self.changes.woken:
                     self.changes.answer_many()
+        finally:
             self.changes.hand_over(events)
 
     def _dismiss(self) -> float | None:
-        """Drop the strangers whose time is over; return how long the next one has left."""
+        """Drop the strangers whose time is over, and those beyond the limits; return how long the next one has left."""
         while True:
             with self._mutex:
-                number, until = next(iter(self._strangers.items()), (0, None))
-                count = len(self._strangers)
-            if until is None:
-                return None
-            left_s = until - time.monotonic()
-            if left_s > 0 and count <= STRANGERS_MAX:
-                return left_s
-            self._drop(self._peers[number])
+                connection, until = next(iter(self._strangers.items()), (None, 0.0))
+                left_s = until - time.monotonic()
+                if len(self._guests) > GUESTS_MAX:
+                    connection = next(iter(self._guests))
+                elif connection is None:
+                    return None
+                elif left_s > 0 and len(self._strangers) <= STRANGERS_MAX:
+                    return left_s
+            self.admit(connection)
+            if (peer := self._peers.get(connection.fileno())) is not None:
+                self._drop(peer)
+
+    def count(self) -> None:
+        for peer in list(self._peers.values()):
+            if isinstance(peer, Peer):
+                peer.count_quick_calls()
 
     def stop(self) -> None:
         """End run(). Any thread or a signal handler may call this."""
@@ -132,49 +163,53 @@ class NodeServer(ServerState):
         with contextlib.suppress(OSError):
             self._waker.send(b"x")
 
-    def close(self) -> None:
-        """Close all connections: running calls are interrupted, open transactions rolled back."""
+    def close(self, grace_s: float = 0) -> None:
+        """Close all connections: calls that still run after `grace_s` are interrupted, open transactions rolled
+        back."""
         self.stop()
         if self._thread is not None:
             self._thread.join()
+        deadline = time.monotonic() + grace_s
+        while time.monotonic() < deadline and any(
+                isinstance(peer, WirePeer) and peer.is_answering for peer in self._peers.values()):
+            time.sleep(0.01)
         self.changes.close()
         for peer in list(self._peers.values()):
             self._drop(peer)
         self.pool.shutdown()
         for thing in (self._epoll, self._waker, self._woken):
             thing.close()
+        self.admission.ports.discard(self)
+        if self._owns_admission:
+            self.admission.close()
 
     # ---------------------------------------------------------------- connections
 
     def _accept(self, listener: socket.socket) -> None:
         try:
-            connection, _ = listener.accept()
+            connection, address = listener.accept()
         except OSError as error:
             if error.errno in _EXHAUSTED:                    # otherwise the client has already left
                 log.warning("connection", extra={"facts": {"error": error.strerror, "connections": len(self._peers)}})
                 self._listen(False)                          # or this thread would spin on accept()
             return
-        is_local, is_far = connection.family == socket.AF_UNIX, False
-        if is_local:
-            _, user, _ = _CREDENTIALS.unpack(connection.getsockopt(
-                socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size))
-            if user != _user():
-                connection.close()
-                return
-            connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SENT_BYTES)
-        else:
-            try:
-                is_far = gate.is_far(connection)
-                ask_whether_alive(connection)
-            except OSError:                                  # the client has already left
-                connection.close()
-                return
-        connection.setblocking(False)
-        self._peers[connection.fileno()] = _Newcomer(connection, is_local, is_far)
-        with self._mutex:
-            self._strangers[connection.fileno()] = time.monotonic() + STRANGER_S
+        try:
+            origin = _origin(connection, address)
+            connection.setblocking(False)
+            plugin = self._plugins.get(listener)
+            if plugin is not None and self._tls is not None:
+                from phantomdb.server.node.encrypted import encrypted
+                connection = encrypted(connection, self._tls)
+            self._epoll.register(connection.fileno(), select.EPOLLIN)
+        except OSError:                                      # the client has already left, or is another user
+            connection.close()
+            return
+        self._peers[connection.fileno()] = _Newcomer(connection, origin) if plugin is None else WirePeer(
+            self, connection, origin, plugin)
+        self.expect_hello(connection)
+        if plugin is not None:                               # its clients may connect long before they say anything
+            self.tolerate(connection)
         self.empty_since = None
-        self._epoll.register(connection.fileno(), select.EPOLLIN)
 
     def _listen(self, wants: bool) -> None:
         """Start or stop accepting connections; meanwhile clients wait in the backlog."""
@@ -192,7 +227,9 @@ class NodeServer(ServerState):
                 self._drop(peer)
         except BlockingIOError:
             pass
-        except Exception:                    # noqa: BLE001 - the client is gone or sent garbage: keep serving others
+        except Exception as error:
+            if not isinstance(error, OSError | PhantomError):        # otherwise the client is gone, or sent garbage
+                log.exception("connection")
             self._drop(self._peers.get(number, peer))
 
     def _meet(self, newcomer: _Newcomer) -> bool:
@@ -201,8 +238,10 @@ class NodeServer(ServerState):
         if self._tls is not None and not newcomer.is_encrypted and (
                 newcomer.connection.recv(2, socket.MSG_PEEK) == _TLS_HELLO):
             from phantomdb.server.node.encrypted import encrypted
+            self.admit(newcomer.connection)                  # the encrypted one takes its place
             newcomer = newcomer._replace(connection=encrypted(newcomer.connection, self._tls), is_encrypted=True)
             self._peers[number] = newcomer
+            self.expect_hello(newcomer.connection)
         if data := newcomer.connection.recv(RECEIVED_BYTES):
             peer = self._peers[number] = self._peer_for(newcomer, data)
             self._has_served = True
@@ -211,22 +250,20 @@ class NodeServer(ServerState):
 
     def _peer_for(self, newcomer: _Newcomer, data: bytes) -> Peer | WirePeer:
         """The peer for the protocol that these first bytes belong to."""
-        connection, is_trusted, is_far, is_encrypted = newcomer
+        connection, origin, is_encrypted = newcomer
         if is_greeting(data) and not is_encrypted:
-            return Peer(self, connection, Frames(STRANGER_BYTES_MAX), is_trusted=is_trusted, is_far=is_far)
-        if is_far and not is_encrypted:                      # before it sends its key
+            return Peer(self, connection, origin)
+        if origin.is_far and not is_encrypted:               # before it sends its key
             from phantomdb.frontends.document.wire.messages import refused
             connection.send(refused(data, _FAR))
             raise PhantomError(_FAR)
-        from phantomdb.server.node.wire_peer import WirePeer
-        return WirePeer(self, connection, is_trusted=is_trusted, is_far=is_far)
+        return WirePeer(self, connection, origin)
 
     def _drop(self, peer: Peer | WirePeer | _Newcomer) -> None:
         number = peer.connection.fileno()
         if self._peers.pop(number, None) is None:
             return
-        with self._mutex:
-            self._strangers.pop(number, None)
+        self.admit(peer.connection)
         with contextlib.suppress(OSError, ValueError):
             self._epoll.unregister(number)
         peer.leave()
@@ -238,12 +275,23 @@ class _Newcomer(NamedTuple):
     """A connection that has not said anything yet."""
 
     connection: socket.socket
-    is_trusted: bool
-    is_far: bool
+    origin: Origin
     is_encrypted: bool = False                               # by TLS
 
     def leave(self) -> None:
         self.connection.close()
+
+
+def _origin(connection: socket.socket, address: tuple[str, int] | str) -> Origin:
+    """Also sets the socket's options. Raises OSError; PermissionError if another user has come by a Unix socket."""
+    if connection.family != socket.AF_UNIX:
+        ask_whether_alive(connection)
+        return Origin(address[0], is_far=gate.is_far(connection))
+    _, user, _ = _CREDENTIALS.unpack(connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size))
+    if user != _user():
+        raise PermissionError
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SENT_BYTES)
+    return Origin(is_trusted=True)
 
 
 def _user() -> int:

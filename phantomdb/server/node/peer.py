@@ -8,22 +8,26 @@ import threading
 from collections import deque
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.errors import CorruptionError, LimitExceeded
+from phantomdb.core.errors import CorruptionError, InvalidArgument, LimitExceeded
 from phantomdb.protocol import frames
 from phantomdb.protocol._ext.quick_answers import QuickAnswers
 from phantomdb.protocol._ext.zmtp import Frames
 from phantomdb.protocol.answers import MESSAGE_BYTES_MAX, Failure
 from phantomdb.protocol.errors import described
 from phantomdb.protocol.values import codec, packed, unpacked
+from phantomdb.server.admission.client import Client
+from phantomdb.server.node import gate, unreadable
 from phantomdb.server.node.calls import Calls
-from phantomdb.server.node.sending import UNREAD_BYTES, Sender
+from phantomdb.server.node.sending import STRANGER_BYTES_MAX, UNREAD_BYTES, Sender
 
 if TYPE_CHECKING:
     import socket
 
     from phantomdb.protocol import curve
+    from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.server_state import ServerState
 
+SEAL_BYTES = 64                          # that encryption adds to a message, at most
 WAITING_MAX = 10_000                     # calls that a client may send without waiting for answers
 WAITING_BYTES = 64 << 20                 # of such calls; beyond it reading pauses until half of them have run
 
@@ -31,21 +35,23 @@ WAITING_BYTES = 64 << 20                 # of such calls; beyond it reading paus
 class Peer(Sender):
     """Methods are for the loop's thread unless they say otherwise."""
 
-    def __init__(self, server: ServerState, connection: socket.socket, received: Frames, *, is_trusted: bool,
-                 is_far: bool = False) -> None:
+    def __init__(self, server: ServerState, connection: socket.socket, origin: Origin) -> None:
         super().__init__(server, connection)
-        self._frames, self._is_far = received, is_far
+        self.client = Client(server.admission, server.admission.programs, "phantomdb", origin, self.hang_up)
+        self._frames = Frames(STRANGER_BYTES_MAX)
+        self.message_bytes_max = STRANGER_BYTES_MAX
+        self._oversized: unreadable.Oversized | None = None  # the message that is being skipped
         self._is_greeted = False
         # The mutex guards what is below, too.
         self._waiting: deque[list[Any]] = deque()
-        self.quick = QuickAnswers(received, codec, connection.fileno(), self._mutex, self._unsent, self._waiting,
-                                  self._put, server.gate)
+        self.quick = QuickAnswers(self._frames, codec, connection.fileno(), self._mutex, self._unsent, self._waiting,
+                                  self._put, server.admission.keys)
         if (replica := server.database.store.replica) is not None:
             self.quick.strict_ts = replica.strict_ts
         self._handshake: curve.Server | None = None          # of an encrypted connection
         self._channel: curve.Channel | None = None
         self._sealing = threading.Lock()                     # messages must be sent in the order they were sealed
-        self.calls = Calls(server, self, is_trusted=is_trusted, is_far=is_far)
+        self.calls = Calls(server, self)
         self._running: Any = None                            # number of the call that a thread works on
         self._cancelled: list[Any] = []                      # numbers of waiting calls that were cancelled
         self._sizes: deque[int] = deque()                    # sizes of the waiting calls, and their sum
@@ -57,7 +63,7 @@ class Peer(Sender):
 
     def read(self) -> bool:
         """Also answers quick calls."""
-        count = self.quick.serve()
+        count = self.quick.serve() if self._oversized is None else -1
         if count is None:
             return True
         if count < 0:
@@ -74,16 +80,48 @@ class Peer(Sender):
             if greeting is None:
                 return
             self._greet(frames.mechanism_of(greeting))
-        for is_command, body in self._frames.bodies():
-            if self._handshake is not None:
-                is_command, body = self._decrypted(self._handshake, body)
-                if not is_command and self._is_answered(body):
-                    continue
-            if not is_command:
-                self._called(unpacked(body), len(body))
+        while self._has_skipped():
+            if self._take_frames():
+                break
+            self._oversized = unreadable.Oversized(self._frames)
         if self._frames.answers:
             answers, self._frames.answers = self._frames.answers, b""
             self.send_bytes(answers)
+
+    def _take_frames(self) -> bool:
+        """Handles the whole frames that have arrived. False: the next one is too large."""
+        bodies = self._frames.bodies()
+        while True:
+            try:
+                is_command, body = next(bodies)
+            except StopIteration:
+                return True
+            except LimitExceeded:
+                return False
+            if self._handshake is not None:
+                is_command, body = self._decrypted(self._handshake, body)
+            if is_command:
+                continue
+            if len(body) > self.message_bytes_max:
+                self._called(unreadable.call_for(body, unreadable.too_large(len(body), self.message_bytes_max)), 0)
+            elif self._handshake is None or not self._is_answered(body):
+                self._called(_call_of(body), len(body))
+
+    def _has_skipped(self) -> bool:
+        """Whether no message that is too large is still arriving. Raises LimitExceeded if it is encrypted: its number
+        cannot be read then, so its client would wait for ever."""
+        oversized = self._oversized
+        if oversized is None:
+            return True
+        if not oversized.skip():
+            return False
+        self._oversized, error = None, unreadable.too_large(oversized.size, self.message_bytes_max)
+        if self._handshake is None:
+            self._called(unreadable.call_for(oversized.head, error), 0)
+            return True
+        if self._channel is not None:
+            self._send_sealed(packed([None, *Failure(described(error)).wire()]))
+        raise error
 
     def _is_answered(self, body: bytes) -> bool:
         """Answer a call of an encrypted connection by the quick path; return whether that was possible."""
@@ -95,7 +133,7 @@ class Peer(Sender):
 
     def _greet(self, mechanism: bytes) -> None:
         """Raises CorruptionError if this mechanism is not accepted, after telling the client which one is."""
-        accepted = self._server.gate.mechanism(mechanism, is_far=self._is_far)
+        accepted = gate.mechanism(mechanism, self._server.secret, is_far=self.client.origin.is_far)
         self.send_bytes(frames.greeting(accepted, is_server=True)[frames.VERSION_BYTES:])
         if accepted != mechanism:
             raise CorruptionError(f"this server requires the mechanism {accepted.decode()}")
@@ -103,7 +141,9 @@ class Peer(Sender):
         if mechanism == b"NULL":
             self.send_bytes(frames.ready(b"ROUTER"))
         else:
-            self._handshake = self._server.gate.handshake()
+            from phantomdb.protocol import curve
+            assert self._server.secret is not None
+            self._handshake = curve.Server(self._server.secret)
 
     def _decrypted(self, handshake: curve.Server, body: bytes) -> tuple[bool, bytes]:
         """(is_command, body), as Frames gives it. Raises CorruptionError."""
@@ -130,12 +170,23 @@ class Peer(Sender):
 
     def admit(self) -> None:
         """Called from any thread once the client has identified itself; it may now send larger messages."""
-        self._frames.limit = MESSAGE_BYTES_MAX
-        self._server.admit(self.connection)
+        self.message_bytes_max = self.client.limits.message_bytes or MESSAGE_BYTES_MAX
+        # An encrypted message shows its number only if it is read whole.
+        self._frames.limit = self.message_bytes_max if self._handshake is None else SEAL_BYTES + max(
+            self.message_bytes_max, MESSAGE_BYTES_MAX)
+        if self.client.caller is None:
+            self._server.tolerate(self.connection)
+        else:
+            self._server.admit(self.connection)
 
-    def _called(self, call: Any, size: int) -> None:
-        if not isinstance(call, list) or len(call) < 2 or not isinstance(call[1], str):
-            raise CorruptionError("a call is a list: number, name, arguments")
+    def count_quick_calls(self) -> None:
+        """Any thread may call this."""
+        with self._mutex:
+            count, self.quick.count = self.quick.count, 0
+        if count:
+            self.client.note_quick(count)
+
+    def _called(self, call: list[Any], size: int) -> None:
         if call[1] == "cancel":
             with self._mutex:
                 if self.quick.is_busy and call[2:] == [self._running]:
@@ -157,7 +208,7 @@ class Peer(Sender):
                 return
             self.quick.is_busy = True
             self._begin(call)
-        self._server.pool.submit(self._work, call)
+        self._server.submit(self._work, call)
 
     def _begin(self, call: list[Any]) -> None:
         """Under the mutex: from here on the call can be interrupted."""
@@ -186,7 +237,7 @@ class Peer(Sender):
             if self._is_stalled and len(self._unsent) <= UNREAD_BYTES // 2:
                 call = self._next()
         if call is not None:
-            self._server.pool.submit(self._work, call)
+            self._server.submit(self._work, call)
 
     def written(self, answer: list[Any]) -> bytes:
         """Encode an answer for finish()."""
@@ -205,9 +256,9 @@ class Peer(Sender):
             if not is_last:
                 call = self._next()
         if call is not None:
-            self._server.pool.submit(self._work, call)
+            self._server.submit(self._work, call)
         elif is_gone:
-            self._server.pool.submit(self.calls.close)
+            self._server.submit(self.calls.close)
 
     def _work(self, first: list[Any]) -> None:
         """In a thread of the pool: run this call and those that arrive meanwhile."""
@@ -250,5 +301,17 @@ class Peer(Sender):
             if is_busy:
                 self.calls.interrupt()
         self.connection.close()
+        self.count_quick_calls()
+        self.client.close()
         if not is_busy:
-            self._server.pool.submit(self.calls.close)
+            self._server.submit(self.calls.close)
+
+
+def _call_of(body: bytes) -> list[Any]:
+    try:
+        call = unpacked(body)
+    except (CorruptionError, LimitExceeded) as error:
+        return unreadable.call_for(body, InvalidArgument(f"this call cannot be read: {error}"))
+    if not isinstance(call, list) or len(call) < 2 or not isinstance(call[1], str):
+        return unreadable.call_for(body, InvalidArgument("a call is a list: number, name, arguments"))
+    return call

@@ -47,6 +47,8 @@ class QuickCalls:
         """After a call, update the state that decides how the next may be answered."""
         calls, answers = self._calls, self._answers
         session, inner = calls.session, calls.inner
+        if not calls.in_transaction:
+            calls.client.set_in_transaction(False)
         if self._scope is not session.scope:                 # the same texts may now mean something else
             self._scope = session.scope
             answers.forget()
@@ -102,6 +104,7 @@ class QuickCalls:
         if self._calls.inner is not None or session.is_failed or (session.rows is None) != (text == "BEGIN") or (
                 session.rows is not None and session.rows.transaction.core.write_count):
             return None
+        self._calls.client.set_in_transaction(True)          # if it raises, the general path refuses BEGIN
         try:
             result = self._calls.sql.execute(text)
         except BaseException:
@@ -125,8 +128,10 @@ class QuickCalls:
 
     def _begin(self, _number: Any, isolation: str = "serializable", turn: int | None = None, holds: bool = False
                ) -> Wire | None:
-        return None if turn is not None or holds or self._answers.is_inside else self._settled(
-            lambda: self._calls.call_begin(isolation))
+        if turn is not None or holds or self._answers.is_inside:
+            return None
+        self._calls.client.set_in_transaction(True)          # as in _control()
+        return self._settled(lambda: self._calls.call_begin(isolation))
 
     def _commit(self, _number: Any) -> Wire | None:
         """Commits only a transaction that has changed nothing."""

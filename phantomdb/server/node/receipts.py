@@ -74,6 +74,10 @@ class Receipts:
     def _key(self, number: int) -> bytes:
         return self._identity + bytes((number % self._window,))
 
+    def has(self, number: object) -> bool:
+        """Whether an earlier connection has made this call."""
+        return type(number) is int and number in self._answers
+
     def run(self, number: int, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]) -> Wire:
         """Run a call, or return its stored answer; `failed` turns an error into an answer. Raises the errors of `work`
         if nothing was committed, and AnswerLost if the call was done but its answer is not stored."""
@@ -157,21 +161,27 @@ class Receipts:
 
 class TokenReceipt:
     """The receipt of an HTTP transaction, by its token. It tells a client that lost the answer whether the commit
-    happened."""
+    happened. `session` has the transaction, which may be committed by a route or by SQL."""
 
-    def __init__(self, token: str) -> None:
+    def __init__(self, token: str, session: Session | None = None) -> None:
         self._key = hashlib.sha256(token.encode()).digest()[:SESSION_BYTES] + b"\0"
+        self._session = session
+        self.is_taken = self.is_written = False              # its commit has begun; and has the receipt in it
 
     def is_there(self, database: Database) -> bool:
         return KeySpace(database.store.engine, PREFIX).get(self._key) is not None
 
     def begin(self) -> None:
-        """A transaction begins: nothing to do."""
+        """The transactions of statements after its end are not the token's."""
+        if self._session is not None and not self._session.in_transaction:
+            self._session.commits = None
 
     def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool,
              answer: Wire | None = None) -> bool:
         """Called before the commit. Returns False, so the caller commits."""
+        self.is_taken = True
         if _core(transaction).write_count:
+            self.is_written = True
             TransactionKeySpace(_core(transaction), PREFIX).put(self._key, packed([0, int(time.time()), None]))
         return False
 

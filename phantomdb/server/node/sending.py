@@ -2,15 +2,15 @@
 from __future__ import annotations
 
 import contextlib
+import socket
 import threading
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    import socket
-
     from phantomdb.server.node.server_state import ServerState
 
 RECEIVED_BYTES = 1 << 16                 # at a time
+STRANGER_BYTES_MAX = 1 << 16             # of a message before its client has logged in
 UNREAD_BYTES = 16 << 20                  # of answers; beyond it no call begins until the client has read half
 UNSENT_BYTES_MAX = 1 << 30               # answers that a client may leave unread
 
@@ -44,6 +44,16 @@ class Sender:
         self.is_paused = is_paused
         self._server.watch(self.connection, reads=not is_paused, writes=self.has_unsent)
 
+    def hang_up(self) -> None:
+        """Ends the connection; the loop notices. TLS is bypassed, whose shutdown() is for the reading thread."""
+        with contextlib.suppress(OSError):                   # it has ended already
+            socket.socket.shutdown(self.connection, socket.SHUT_RDWR)
+
+    def end_output(self) -> None:
+        """Tells the client that nothing more will come."""
+        with contextlib.suppress(OSError):
+            socket.socket.shutdown(self.connection, socket.SHUT_WR)
+
     def send_bytes(self, data: bytes) -> None:
         with self._mutex:
             self._put(data)
@@ -61,8 +71,7 @@ class Sender:
         self._unsent += memoryview(data)[sent:]
         if len(self._unsent) > UNSENT_BYTES_MAX:
             self._unsent.clear()
-            with contextlib.suppress(OSError):               # it is gone
-                self.connection.shutdown(2)
+            self.hang_up()
             return
         self._server.watch(self.connection, reads=not self.is_paused, writes=True)
 

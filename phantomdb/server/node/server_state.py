@@ -4,6 +4,8 @@ from __future__ import annotations
 import contextlib
 import select
 import threading
+import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
@@ -14,33 +16,49 @@ if TYPE_CHECKING:
     import socket
 
     from phantomdb.core.database import Database
+    from phantomdb.server.admission.admission import Admission
     from phantomdb.server.cluster.home import Home
-    from phantomdb.server.node.gate import Gate
 
-THREADS_MAX = 1000                       # each may wait for a lock that another one holds
+THREADS_MAX = 1_000_000                  # each connection may need one to wait in; the admission limits those that run
+STRANGER_S = 10.0                        # the time to say hello
 
 
 class ServerState:
     """The base of NodeServer. Any thread may call its methods."""
 
-    def __init__(self, database: Database, gate: Gate, home: Home | None) -> None:
+    def __init__(self, database: Database, admission: Admission, secret: bytes | None, home: Home | None, *,
+                 has_quick_path: bool) -> None:
         self.home = home                                     # set if the server may join a cluster
-        self.database, self.gate, self.sessions = database, gate, Sessions(database)
+        self.secret = secret                                 # for encrypted connections; without it there are none
+        self.database, self.admission, self.sessions = database, admission, Sessions(database)
         self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-call")
-        self.changes = Changes(database.store.engine, database.store.replica)
+        self.changes = Changes(database.store.engine, database.store.replica if has_quick_path else None)
         self._epoll = select.epoll()
-        self._mutex = threading.Lock()                       # guards the strangers
-        self._strangers: dict[int, float] = {}               # deadline for each pending hello, oldest first
-
-    def is_current(self) -> bool:
-        """Whether a local read is certain to be up to date."""
-        replica = self.database.store.replica
-        return replica is None or replica.strict_ts() != 0
+        self._mutex = threading.Lock()                       # guards the next two; in both the oldest is first
+        self._strangers: dict[socket.socket, float] = {}     # deadline for each pending hello
+        self._guests: dict[socket.socket, None] = {}         # may stay without a login, as a driver's monitor does
 
     def admit(self, connection: socket.socket) -> None:
-        """Called once the client has identified itself."""
+        """Called once the client has logged in."""
         with self._mutex:
-            self._strangers.pop(connection.fileno(), None)
+            self._strangers.pop(connection, None)
+            self._guests.pop(connection, None)
+
+    def tolerate(self, connection: socket.socket) -> None:
+        """Lets a stranger stay, as long as there are not too many such."""
+        with self._mutex:
+            if self._strangers.pop(connection, None) is not None:
+                self._guests[connection] = None
+
+    def expect_hello(self, connection: socket.socket) -> None:
+        """The connection will be closed soon, unless it is admitted."""
+        with self._mutex:
+            self._strangers.setdefault(connection, time.monotonic() + STRANGER_S)
+
+    def submit(self, work: Callable[..., object], *arguments: object) -> None:
+        """Runs `work` in a thread. If the system has no further thread to give, it waits for one of the others."""
+        with contextlib.suppress(RuntimeError):
+            self.pool.submit(work, *arguments)
 
     def watch(self, connection: socket.socket, *, reads: bool, writes: bool) -> None:
         """Set whether the loop reads the connection, and whether it flushes it when the socket becomes writable."""

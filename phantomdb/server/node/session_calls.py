@@ -7,13 +7,14 @@ from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import InvalidArgument, TransactionClosed
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.protocol.answers import Answer, Done, State
-from phantomdb.protocol.errors import Unauthorized
+from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.node.files import FileCalls
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.core.query.session import Session
     from phantomdb.core.transactions import Transaction
+    from phantomdb.server.admission.client import Client
     from phantomdb.server.node.receipts import Receipts
 
 COLLECTIONS_MAX = 1000                   # cached by one connection
@@ -24,16 +25,16 @@ _IN_TRANSACTION, _FAILED, _HOLDS_STATE = State.IN_TRANSACTION.value, State.FAILE
 class SessionCalls(FileCalls):
     """The state of one connection's session, and the calls that begin and end its transactions."""
 
-    def __init__(self, database: Database) -> None:
+    def __init__(self, database: Database, client: Client) -> None:
         super().__init__()
-        self.database = database
+        self.database, self.client = database, client
         self._session: Session | None = None
         self._inner: Session | None = None                   # of the last transaction
         self.sql: Any = None
         self.transaction: Transaction | None = None
         self.collections: Bounded[str, Any] = Bounded(COLLECTIONS_MAX)       # for use outside transactions
         self._interruption = Cancellation()                  # of the call that runs
-        self.generation_checked = 0                          # Gate.generation at the last check of its key
+        self.generation_checked = 0                          # of the keys, at the last check of its key
         self.receipts: Receipts | None = None
 
     @property
@@ -59,10 +60,29 @@ class SessionCalls(FileCalls):
 
     # ---------------------------------------------------------------- transactions
 
+    @property
+    def in_transaction(self) -> bool:
+        return self.transaction is not None or (self._session is not None and self._session.in_transaction)
+
+    @property
+    def may_hold_locks(self) -> bool:
+        return self.in_transaction or (self._session is not None and self._session.holds_state)
+
+    def count_transaction(self) -> None:
+        """Called after each call. Raises Overloaded if it has begun a transaction too many, which is rolled back."""
+        try:
+            self.client.set_in_transaction(self.in_transaction)
+        except Overloaded:
+            self.call_rollback()
+            self.session.rollback()
+            raise
+
     def call_begin(self, isolation: str = "serializable", turn: int | None = None, holds: bool = False) -> Answer:
         """`turn` is an advisory lock that the transaction takes before it reads anything. With `holds`, others cannot
-        change what it has read until it ends."""
+        change what it has read until it ends. A reader gets neither: it meets no conflicts, and must hold up no one."""
         session = self.session
+        if not session.may_write:
+            turn, holds = None, False
         if self.transaction is not None:
             raise InvalidArgument("this connection already has a transaction; end it first")
         transaction = self.database.transaction(isolation=isolation)         # type: ignore[arg-type]

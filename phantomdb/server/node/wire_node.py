@@ -1,4 +1,5 @@
-"""The server as a connection of MongoDB's protocol needs it (frontends/document/wire/node.py): leader and receipts."""
+"""The server as a connection of MongoDB's protocol needs it (frontends/document/wire/node.py): admission, leader and
+receipts."""
 from __future__ import annotations
 
 import time
@@ -12,6 +13,8 @@ from phantomdb.frontends.document.sizes import OPTIONS
 from phantomdb.frontends.document.wire.messages import MESSAGE_BYTES_MAX
 from phantomdb.frontends.document.wire.node import Topology
 from phantomdb.protocol.errors import AnswerLost
+from phantomdb.server.admission.authentication import LOCAL
+from phantomdb.server.admission.client import Kind
 from phantomdb.server.node.receipts import SESSION_BYTES, Receipts
 from phantomdb.server.node.wire_relay import WireRelay
 
@@ -20,6 +23,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
     from phantomdb.frontends.document.values import Document
     from phantomdb.frontends.document.wire.messages import Request
+    from phantomdb.server.admission.client import Client
     from phantomdb.server.cluster.member import Member
     from phantomdb.server.node.server_state import ServerState
 
@@ -30,8 +34,8 @@ PAUSE_S = 0.02
 class WireNode:
     """Belongs to one connection. What a client has sent encrypted is not forwarded, since it would travel in clear."""
 
-    def __init__(self, server: ServerState, *, is_encrypted: bool) -> None:
-        self._server, self._is_encrypted = server, is_encrypted
+    def __init__(self, server: ServerState, client: Client, *, is_encrypted: bool) -> None:
+        self._server, self._client, self._is_encrypted = server, client, is_encrypted
         self._relay = WireRelay()
 
     @property
@@ -40,7 +44,7 @@ class WireNode:
 
     @property
     def has_keys(self) -> bool:
-        return not self._server.gate.knows(None)
+        return not self._server.admission.keys.knows(LOCAL)
 
     def topology(self) -> Topology | None:
         if (member := self._member) is None:
@@ -70,6 +74,26 @@ class WireNode:
     def close(self) -> None:
         self._relay.close()
 
+    # ---------------------------------------------------------------- admission
+
+    def log_in(self, key: str | None) -> Session:
+        """Raises Unauthorized or Overloaded."""
+        name, role, _ = self._client.log_in(key)
+        return self._server.database.session(user=name, role=role)
+
+    def admit(self, name: str, work: Callable[[], bytes], running: Cancellation, *, is_statement: bool) -> bytes:
+        if self._client.is_closed:                           # interrupt() may have met the earlier cancellation
+            running.cancel()
+        return self._client.run(name, work, running, Kind.STATEMENT if is_statement else Kind.CONTROL)
+
+    def open_transaction(self) -> Callable[[], None]:
+        return self._client.open_transaction().release
+
+    def on_removal(self, end: Callable[[str], None]) -> None:
+        server, caller = self._server, self._client.caller
+        if caller is not None and caller.key is not None:
+            server.admission.watchdog.on_removal(caller, lambda: server.submit(end, caller.name), "mongodb")
+
     # ---------------------------------------------------------------- receipts
 
     def _receipts(self, session: Session, name: bytes) -> Receipts:
@@ -85,7 +109,7 @@ class WireNode:
             return "done", bson.encode(answer, codec_options=OPTIONS)
 
         if self._server.sessions.is_sweep_due:
-            self._server.pool.submit(self._server.sessions.sweep)
+            self._server.submit(self._server.sessions.sweep)
         try:
             _, answer = self._receipts(session, name).run(
                 number, lambda: kept(work()), lambda error: kept(failed(error)))

@@ -1,150 +1,215 @@
-"""One client that speaks MongoDB's protocol: bytes to frontends/document/wire, answers back."""
+"""One client of MongoDB's protocol or of a plug-in's: bytes go to the protocol's object, and its answers come back."""
 from __future__ import annotations
 
-import contextlib
-from typing import TYPE_CHECKING
+import logging
+from typing import TYPE_CHECKING, Protocol
 
-from phantomdb.core.errors import LimitExceeded
-from phantomdb.core.roles import Role
-from phantomdb.protocol.errors import Unauthorized
-from phantomdb.server.node.sending import RECEIVED_BYTES, UNREAD_BYTES, Sender
+from phantomdb.core.errors import LimitExceeded, PhantomError
+from phantomdb.server.admission.client import Client
+from phantomdb.server.node.sending import RECEIVED_BYTES, STRANGER_BYTES_MAX, UNREAD_BYTES, Sender
 
 if TYPE_CHECKING:
     import socket
 
-    from phantomdb.core.query.session import Session
-    from phantomdb.frontends.document.wire.connection import DocumentConnection
+    from phantomdb.core.frontend_types import WireFrontend
+    from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.server_state import ServerState
 
-WAITING_BYTES = 1 << 20                  # buffered from a client while its call runs
-STRANGER_BYTES_MAX = 1 << 16             # of a message before the client has logged in
+WAITING_BYTES = 1 << 20                  # buffered from a client while its request runs
+log = logging.getLogger("phantomdb.server")
+
+
+class Conversation(Protocol):
+    """A protocol's side of one connection. It passes each request through its Client."""
+
+    is_open: bool                        # False: the connection ends when the answers have been sent
+
+    @property
+    def has_more(self) -> bool:
+        """Whether receive(b"") has another request to answer."""
+
+    @property
+    def pending_bytes(self) -> int:
+        """How much it has of a request that is not complete."""
+
+    def receive(self, data: bytes) -> bytes:
+        """The bytes to send. An error ends the connection."""
+
+    def refusal(self, error: PhantomError) -> bytes:
+        """The answer to the request that is not complete, if the protocol has one."""
+
+    def answer_at_once(self, data: bytes) -> bytes | None:
+        """Called in the loop's thread between requests. None: the bytes are for receive()."""
+
+    def interrupt(self) -> None:
+        """Any thread may call this."""
+
+    def close(self) -> None: ...
 
 
 class WirePeer(Sender):
-    """Methods are for the loop's thread unless they say otherwise."""
+    """`plugin` None: it speaks MongoDB's protocol. Methods are for the loop's thread unless they say otherwise."""
 
-    def __init__(self, server: ServerState, connection: socket.socket, *, is_trusted: bool,
-                 is_far: bool = False) -> None:
+    def __init__(self, server: ServerState, connection: socket.socket, origin: Origin,
+                 plugin: WireFrontend | None = None) -> None:
         super().__init__(server, connection)
-        self._is_trusted, self._is_far = is_trusted, is_far
-        self._key: str | None = None                         # the client's API key
-        self._sessions: list[Session] = []
+        admission, self._plugin = server.admission, plugin
+        limits, name = (admission.programs, "mongodb") if plugin is None else (admission.plugins, plugin.name)
+        self.client = Client(admission, limits, name, origin, self.hang_up)
+        self._conversation: Conversation | None = None       # created with the first bytes
+        self._is_admitted = False
         # The mutex guards what is below, too.
         self._received = bytearray()
         self._is_busy = False
         self._is_stalled = False                             # waiting for the client to read its answers
-        self._unanswered = 0                                 # bytes that have come since the last answer
-        self._protocol: DocumentConnection | None = None     # created with the first message
+        self._is_ending = False                              # the last answer is on its way, and input is dropped
 
-    def _login(self, key: str | None) -> Session:
-        """Runs in a thread of the pool. Raises Unauthorized."""
-        name, role = "local", Role.ADMIN
-        if not self._is_trusted:
-            name, role, by_key = self._server.gate.let_in(key or "", is_far=self._is_far)
-            self._key = key if by_key else None
-        session = self._server.database.session(user=name, role=role)
-        self._sessions.append(session)
-        return session
+    @property
+    def _is_running(self) -> bool:
+        return self._is_busy and not self._is_stalled
+
+    @property
+    def is_answering(self) -> bool:
+        return self._is_running and not self._is_ending
 
     def read(self) -> bool:
         """Also answers heartbeats."""
         data = self.connection.recv(RECEIVED_BYTES)
         with self._mutex:
-            may_answer = not self._is_busy and not self._unsent
-            answer = self._protocol.answer_at_once(data) if may_answer and self._protocol else None
+            if not data:
+                # A plug-in's client may close its output and then read, as netcat does. If it is gone altogether, the
+                # loop calls again in spite of the pause.
+                awaits_answer = self._plugin is not None and not self.is_paused and (
+                    self.is_answering or self.has_unsent)
+                if awaits_answer:
+                    self._set_paused(True)
+                return awaits_answer
+            conversation = None if self._is_busy or self._unsent or self._is_ending else self._conversation
+            answer = None if conversation is None else conversation.answer_at_once(data)
             if answer is not None:
                 self._put(answer)
-        if data and answer is None:
+        if answer is None:
             self.receive(data)
-        return bool(data)
-
-    @property
-    def _is_welcome(self) -> bool:
-        return self._is_trusted or self._server.gate.knows(self._key)
+        return True
 
     def receive(self, data: bytes) -> None:
         with self._mutex:
+            if self._is_ending:
+                return
             self._received += data
-            self._unanswered += len(data)
-            if self._unanswered > STRANGER_BYTES_MAX and not (
-                    self._is_trusted or self._sessions or self._server.gate.knows(None)):
-                raise LimitExceeded(f"a first message may have at most {STRANGER_BYTES_MAX} bytes")
             if self._is_busy:
                 if len(self._received) > WAITING_BYTES and not self.is_paused:
                     self._set_paused(True)
                 return
             self._is_busy = True
-        self._server.pool.submit(self._work)
-
-    def _work(self) -> None:
-        """In a thread of the pool: answer the received messages until none is left or the client has to read first."""
-        protocol = self._protocol
-        if protocol is None:                                 # here, as PyMongo takes long to load the first time
-            from phantomdb.frontends.document.wire.connection import DocumentConnection
-            from phantomdb.server.node.wire_node import WireNode
-            protocol = self._protocol = DocumentConnection(
-                self._login, WireNode(self._server, is_encrypted=hasattr(self.connection, "cipher")))
-        answer = b""
-        while (data := self._next(protocol, answer)) is not None:
-            answer = b""
-            try:
-                if self._sessions and not self._is_welcome:
-                    raise Unauthorized
-                if answer := protocol.receive(data):
-                    self._unanswered = 0
-                    self._server.admit(self.connection)
-            except Exception:                # noqa: BLE001 - nothing more can be read, or the key was removed
-                self._hang_up()
-                return
-
-    def _next(self, protocol: DocumentConnection, answer: bytes) -> bytes | None:
-        """Send an answer, and return the bytes received meanwhile. None means there is nothing to do; the next message
-        may then arrive before this returns."""
-        with self._mutex:
-            if answer:
-                self._put(answer)
-            is_gone = self._is_gone
-            self._is_busy = not is_gone and (bool(self._received) or protocol.has_more)
-            self._is_stalled = self._is_busy and len(self._unsent) > UNREAD_BYTES
-            data = bytes(self._received) if self._is_busy and not self._is_stalled else None
-            if data is not None:
-                self._received.clear()
-                if self.is_paused:
-                    self._set_paused(False)
-        if is_gone:
-            self._end()
-        return data
+        self._server.submit(self._work)
 
     def flush(self) -> None:
         super().flush()
         with self._mutex:
             goes_on = self._is_stalled and len(self._unsent) <= UNREAD_BYTES // 2
             self._is_stalled = self._is_stalled and not goes_on
+            if self._is_ending and not self._unsent:
+                self.end_output()
+            self._resume()
         if goes_on:
-            self._server.pool.submit(self._work)
+            self._server.submit(self._work)
 
-    def _hang_up(self) -> None:
-        with self._mutex:
-            self._is_busy, is_gone = False, self._is_gone
-            if not is_gone:
-                with contextlib.suppress(OSError):           # the client has already closed
-                    self.connection.shutdown(2)              # the loop notices
-        if is_gone:
-            self._end()
-
-    def _end(self) -> None:
-        if self._protocol is not None:
-            self._protocol.close()
-        for session in self._sessions:
-            session.close()
+    def _resume(self) -> None:
+        """Under the mutex."""
+        if self.is_paused and len(self._received) <= WAITING_BYTES:
+            self._set_paused(False)
 
     def leave(self) -> None:
         """The client is gone."""
         with self._mutex:
             self._is_gone = True
-            is_busy = self._is_busy and not self._is_stalled
-        if is_busy and self._protocol is not None:
-            self._protocol.interrupt()
+            is_running = self._is_running
+        if is_running and self._conversation is not None:
+            self._conversation.interrupt()
         self.connection.close()
-        if not is_busy:
-            self._server.pool.submit(self._end)
+        self.client.close()
+        if not is_running:
+            self._server.submit(self._close)
+
+    # ---------------------------------------------------------------- in a thread of the pool
+
+    def _work(self) -> None:
+        """Answer the received messages until none is left or the client has to read first."""
+        try:
+            conversation = self._conversation = self._conversation or self._begin()
+            answer = b""
+            while (data := self._next(conversation, answer, limit := self._limit())) is not None:
+                answer = conversation.receive(data)
+                self._note_login(answer)
+                if limit is not None and conversation.pending_bytes >= limit:
+                    raise LimitExceeded(f"a message may have at most {limit:,} bytes here")
+                if not conversation.is_open:
+                    self._finish(answer)
+                    return
+        except BaseException as error:
+            if not isinstance(error, PhantomError):
+                log.exception("connection", extra={"facts": {"protocol": self.client.protocol}})
+            self._finish(self._conversation.refusal(error) if self._conversation is not None and isinstance(
+                error, LimitExceeded) else b"")
+
+    def _begin(self) -> Conversation:
+        """Not in the loop's thread: PyMongo takes long to load, and a plug-in may log in at once."""
+        if self._plugin is not None:
+            from phantomdb.server.node.plugins import PluginConversation
+            return PluginConversation(self._server, self.client, self._plugin)
+        from phantomdb.frontends.document.wire.connection import DocumentConnection
+        from phantomdb.server.node.wire_node import WireNode
+        node = WireNode(self._server, self.client, is_encrypted=hasattr(self.connection, "cipher"))
+        return DocumentConnection(node.log_in, node)
+
+    def _limit(self) -> int | None:
+        """Of a message."""
+        limit = self.client.limits.message_bytes
+        return min(limit or STRANGER_BYTES_MAX, STRANGER_BYTES_MAX) if self.client.needs_key else limit
+
+    def _note_login(self, answer: bytes) -> None:
+        if self._is_admitted:
+            return
+        if self.client.caller is not None:
+            self._is_admitted = True
+            self._server.admit(self.connection)
+        elif answer:
+            self._server.tolerate(self.connection)
+
+    def _next(self, conversation: Conversation, answer: bytes, limit: int | None) -> bytes | None:
+        """Send an answer, and return the bytes received meanwhile, as far as a message may reach. None means there is
+        nothing to do; the next message may then arrive before this returns."""
+        with self._mutex:
+            if answer:
+                self._put(answer)
+            is_gone, has_more = self._is_gone, conversation.has_more
+            self._is_busy = not is_gone and (bool(self._received) or has_more)
+            self._is_stalled = self._is_busy and len(self._unsent) > UNREAD_BYTES
+            data = None
+            if self._is_running:
+                size = 0 if has_more else len(self._received) if limit is None else limit - conversation.pending_bytes
+                data = bytes(self._received[:size])
+                del self._received[:size]
+            self._resume()
+        if is_gone:
+            self._close()
+        return data
+
+    def _finish(self, answer: bytes) -> None:
+        """Ends the connection after this answer. Input is read and dropped until the client closes, because the system
+        resets a connection that is closed with unread input, and the answer would be lost."""
+        with self._mutex:
+            self._put(answer)
+            self._is_ending = True
+            self._received.clear()
+            if not self._is_gone:
+                self._resume()
+                if not self._unsent:
+                    self.end_output()
+        self._server.expect_hello(self.connection)           # which limits how long that takes
+        self._close()                                        # it stays busy, so leave() does not close it again
+
+    def _close(self) -> None:
+        if self._conversation is not None:
+            self._conversation.close()

@@ -1,0 +1,14 @@
+"""The one admission that the requests of every protocol pass: keys, limits, time-outs, log and counters.
+
+    HTTP, WebSockets --> service.py ---------------.
+    node port, MongoDB's, plug-ins --> client.py --+--> Admission (admission.py)
+                                                          authentication.py   who calls, and with which role
+                                                          limits.py           what the options allow each protocol
+                                                          turns.py            statements that run at a time
+                                                          quotas.py           connections, transactions
+                                                          watchdog.py         ends what is late, or has lost its key
+                                                          counters.py         requests and their times
+
+A protocol with connections makes a Client for each, and passes every request through Client.run(). This package knows
+no socket and imports no web server.
+"""

@@ -1,0 +1,154 @@
+"""Who calls, and with which role.
+
+With keys (keys.py), a caller must present one. A server that has never had keys trusts the users of its machine.
+"""
+from __future__ import annotations
+
+import logging
+import threading
+from collections import Counter, defaultdict
+from typing import TYPE_CHECKING, NamedTuple
+
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.roles import Role
+from phantomdb.protocol.errors import Overloaded, Unauthorized
+
+if TYPE_CHECKING:
+    from phantomdb.server.keys import Key, KeyRing
+
+CHECKS_MAX = 100                         # attempts with one key's id that wait for their check
+NO_KEYS_LEFT = ("all keys of this server have been removed: add one by phantomdb keys add, or delete keys.json and "
+                "restart the server to admit this machine without a key")
+log = logging.getLogger("phantomdb.server")
+
+
+class Caller(NamedTuple):
+    """`name` is what current_user returns and the log shows. `key` is None for a local user."""
+
+    name: str
+    role: Role
+    key: Key | None = None
+
+    @property
+    def is_reader(self) -> bool:
+        return self.role < Role.WRITER
+
+
+LOCAL = Caller("local", Role.ADMIN)
+
+
+class Authenticator:
+    """Thread-safe. `keys` None: the server has none, and cannot get any. While the file of keys cannot be read, nobody
+    is admitted, and methods raise the reason as CorruptionError or StorageError."""
+
+    def __init__(self, keys: KeyRing | None) -> None:
+        self._keys = keys
+        self._mutex = threading.Lock()                       # guards the keys and what follows
+        self.generation = 0                                  # increases when look() finds changed keys
+        self._failure: str | None = None                     # why they cannot be read, as last logged
+        self._attempts: Counter[str] = Counter()             # by the id of their key
+        self._queues: defaultdict[str, threading.Lock] = defaultdict(threading.Lock)
+        self._checking = threading.Lock()                    # one check at a time limits what guessing costs us
+
+    @property
+    def can_change(self) -> bool:
+        return self._keys is not None
+
+    @property
+    def requires_key(self) -> bool:
+        if self._keys is None:
+            return False
+        with self._mutex:
+            return self._keys.are_required
+
+    @property
+    def has_no_keys_left(self) -> bool:
+        with self._mutex:
+            return self._keys is not None and self._keys.are_required and self._keys.is_empty
+
+    def local_or_by_key(self, text: str, *, is_far: bool) -> Caller:
+        """The caller of a connection. A server without keys ignores `text`. May block; raises as by_key()."""
+        if self.requires_key:
+            return self.by_key(text)
+        if is_far:
+            raise Unauthorized("this server only serves programs on its own machine" if self._keys is None else None)
+        return LOCAL
+
+    def at_once(self, text: str) -> Caller | None:
+        """by_key(), if that needs no check."""
+        found = self._find(text)
+        return found if isinstance(found, Caller) else None
+
+    def by_key(self, text: str) -> Caller:
+        """The first use of a key takes a twentieth of a second. Raises Unauthorized or Overloaded."""
+        key = self._find(text)
+        if isinstance(key, Caller):
+            return key
+        with self._mutex:
+            if self._attempts[key.id] >= CHECKS_MAX:
+                raise Overloaded("too many new keys are waiting to be checked: connect again")
+            self._attempts[key.id] += 1
+            queue = self._queues[key.id]
+        try:
+            with queue:                                      # so guesses at one key delay another by one check at most
+                return self.at_once(text) or self._checked(text, key)
+        finally:
+            with self._mutex:
+                self._attempts[key.id] -= 1
+
+    def _find(self, text: str) -> Caller | Key:
+        """The caller, or the key that `text` must be checked against. Raises Unauthorized."""
+        if self._keys is not None:
+            with self._mutex:
+                if (key := self._keys.remembered(text)) is not None:
+                    return _caller(key)
+                if (key := self._keys.candidate(text)) is not None:
+                    return key
+        raise Unauthorized(NO_KEYS_LEFT) if self.has_no_keys_left else _refusal(text)
+
+    def _checked(self, text: str, key: Key) -> Caller:
+        assert self._keys is not None
+        with self._checking:
+            is_right = self._keys.check(text, key)
+        with self._mutex:
+            if not (is_right and self._keys.has(key)):
+                raise _refusal(text)
+            self._keys.remember(text, key)
+        return _caller(key)
+
+    def knows(self, caller: Caller) -> bool:
+        """Whether a caller who was admitted would still be."""
+        if self._keys is None:
+            return True
+        try:
+            with self._mutex:
+                return not self._keys.are_required if caller.key is None else self._keys.has(caller.key)
+        except PhantomError:
+            return False
+
+    def require(self, caller: Caller) -> None:
+        """Raises Unauthorized if the caller is no longer admitted."""
+        if not self.knows(caller):
+            raise Unauthorized("the key was removed" if caller.key else "the server has keys now: send one")
+
+    def look(self) -> None:
+        """Brings `generation` up to date. It raises nothing."""
+        if self._keys is None:
+            return
+        with self._mutex:
+            try:
+                self.generation += self._keys.have_changed()
+                self._failure = None
+            except PhantomError as error:
+                self.generation += 1
+                if self._failure != str(error):
+                    self._failure = str(error)
+                    log.error("keys", extra={"facts": {"error": self._failure}})
+
+
+def _caller(key: Key) -> Caller:
+    return Caller(key.name, Role[key.role.upper()], key)
+
+
+def _refusal(text: str) -> Unauthorized:
+    return Unauthorized("the key is not valid, or was removed" if text else None)

@@ -1,0 +1,232 @@
+"""One connection of a protocol other than HTTP, as the admission sees it: a login, then one request at a time.
+
+    client = Client(admission, admission.programs, "mine", origin, hang_up)
+    caller = client.log_in(key)
+    client.run("query", work, cancellation)          waits for its turn, is timed, counted and logged
+    client.close()
+
+The log has a line when the client logs in and when it leaves, and one for each request that fails or is slow. A line
+for every request would cost more than most of them do, so that is left to the level "debug".
+"""
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from collections.abc import Callable
+from enum import Enum, auto
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
+
+from phantomdb.core.query.errors import StatementCancelled, StatementTimeout
+from phantomdb.core.stopping import thread
+from phantomdb.protocol.errors import ConnectionLost, Overloaded, described
+from phantomdb.server.admission.authentication import LOCAL, Caller
+from phantomdb.server.admission.turns import Turn
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.cancellation import Cancellation
+    from phantomdb.server.admission.admission import Admission
+    from phantomdb.server.admission.limits import Limits
+    from phantomdb.server.admission.quotas import Place
+
+T = TypeVar("T")
+OK = "ok"                                # the status of a request without an error
+SLOW_S = 0.1                             # a request that takes longer is logged
+_WAITING = frozenset(("item", "getMore"))        # they wait for changes, so they are not slow
+log = logging.getLogger("phantomdb.server")
+
+
+class Origin(NamedTuple):
+    """Where a connection comes from."""
+
+    address: str | None = None           # None: by the folder's socket
+    is_trusted: bool = False             # the operating system has identified the folder's owner, who needs no key
+    is_far: bool = False                 # from another machine
+
+
+class Kind(Enum):
+    """Of a request."""
+
+    STATEMENT = auto()                   # needs a turn, and has the time limit of requests
+    TRANSFER = auto()                    # needs a turn, and has the time limit of files
+    CONTROL = auto()                     # has neither: it logs in, ends something, or only waits
+
+
+_TRANSFER, _CONTROL = Kind.TRANSFER, Kind.CONTROL            # members of enums are slow to look up
+
+
+class Client:
+    """Its methods are for the thread that runs its request, unless they say otherwise. `hang_up` is called from another
+    thread when its key is removed, and must end the connection and its request."""
+
+    def __init__(self, admission: Admission, limits: Limits, protocol: str, origin: Origin,
+                 hang_up: Callable[[], object]) -> None:
+        self._admission, self.limits, self.protocol, self.origin = admission, limits, protocol, origin
+        self._hang_up = hang_up
+        self.caller: Caller | None = None                    # None: it has not logged in
+        self._mutex = threading.Lock()                       # guards the next three, which close() ends
+        self._place: Place | None = None                     # among the connections
+        self._watches: dict[Caller, Callable[[], None]] = {}
+        self.is_closed = False
+        self._transaction: Place | None = None
+        self._requests = 0
+        self._turn: Turn | None = None                       # of the request that runs
+        self._awaits_login: tuple[Cancellation, Kind, bool] | None = None        # a request that has no turn yet
+        self._stop_timer: Callable[[], None] | None = None
+        self._is_late = False
+
+    # ---------------------------------------------------------------- who it is
+
+    def identify(self, key: str | None) -> Caller:
+        """The caller with this key, without a login. Raises Unauthorized or Overloaded."""
+        if self.origin.is_trusted:
+            return LOCAL
+        return self._admission.keys.local_or_by_key(key or "", is_far=self.origin.is_far)
+
+    def log_in(self, key: str | None, *, is_key_meant: bool = False) -> Caller:
+        """Raises Unauthorized, and Overloaded if there are too many connections. A server without keys ignores the key,
+        unless `is_key_meant`. A request that began before the login waits for its turn here."""
+        try:
+            caller = self._admission.keys.by_key(key or "") if is_key_meant else self.identify(key)
+            self._enter(caller)
+        except Exception as error:
+            self._log(logging.INFO, "login", status=described(error)["code"])
+            raise
+        self._log(logging.INFO, "login", status=OK)
+        if (request := self._awaits_login) is not None:
+            self._begin(caller, *request)
+        return caller
+
+    def _enter(self, caller: Caller) -> None:
+        with self._mutex:
+            if self.is_closed:
+                raise ConnectionLost
+            if self._place is None or self._place.is_reader != caller.is_reader:
+                before, self._place = self._place, self.limits.connections.take(caller.is_reader)
+                if before is not None:
+                    before.release()
+            if not self.origin.is_trusted and caller not in self._watches:
+                self._watches[caller] = self._admission.watchdog.on_removal(caller, self._hang_up)
+            self.caller = caller
+
+    @property
+    def needs_key(self) -> bool:
+        """Whether it can do nothing yet but log in with a key."""
+        return self.caller is None and not self.origin.is_trusted and not self._admission.keys.knows(LOCAL)
+
+    # ---------------------------------------------------------------- requests
+
+    def run(self, route: str, work: Callable[[], T], cancellation: Cancellation, kind: Kind = Kind.STATEMENT,
+            may_hold_locks: bool = False) -> T:
+        """Runs a request, which `cancellation` ends. `route` names it in the log and the counters, so it must be one of
+        a few fixed words. Raises the errors of `work`, Unauthorized, Overloaded and StatementTimeout."""
+        started_s, status, caller = time.perf_counter(), OK, self.caller
+        self._is_late = False
+        try:
+            if caller is not None and not self.origin.is_trusted:
+                self._admission.keys.require(caller)
+            if kind is not _CONTROL:
+                if caller is None:
+                    self._awaits_login = cancellation, kind, may_hold_locks
+                else:
+                    self._begin(caller, cancellation, kind, may_hold_locks)
+            return work()
+        except BaseException as error:
+            if self._is_late and _is_cancellation(error):
+                status = StatementTimeout.code
+                raise StatementTimeout(f"the request took longer than {self._limit_s(kind):g} s") from None
+            status = described(error)["code"]
+            raise
+        finally:
+            self._end()
+            self.note(route, status, time.perf_counter() - started_s)
+
+    def _limit_s(self, kind: Kind) -> float | None:
+        limit_s = self.limits.request_timeout_s
+        return self._admission.options.file_timeout_s if kind is _TRANSFER and limit_s is not None else limit_s
+
+    def _begin(self, caller: Caller, cancellation: Cancellation, kind: Kind, may_hold_locks: bool) -> None:
+        """Waits for a turn, and starts the clock. Raises Overloaded or StatementCancelled."""
+        self._awaits_login = None
+        self._turn = turn = Turn(self.limits.turns, caller.is_reader, may_hold_locks)
+        if not turn.try_start():
+            self._wait_for(turn, cancellation)
+        thread.on_wait = turn.set_blocked
+        if (limit_s := self._limit_s(kind)) is not None:
+            def expire() -> None:
+                if self._turn is turn:
+                    self._is_late = True
+                    cancellation.cancel()
+
+            self._stop_timer = self._admission.watchdog.after(limit_s, expire)
+
+    def _wait_for(self, turn: Turn, cancellation: Cancellation) -> None:
+        woken = threading.Event()
+        if turn.start(woken.set, self.limits.queue):
+            return
+        cancellation.add(woken.set)
+        try:
+            if not woken.wait(self.limits.request_timeout_s):
+                raise Overloaded
+        finally:
+            cancellation.remove(woken.set)
+        cancellation.check()
+
+    def _end(self) -> None:
+        self._awaits_login = None
+        if self._turn is not None:
+            self._turn.end()
+            self._turn = thread.on_wait = None
+        if self._stop_timer is not None:
+            self._stop_timer()
+            self._stop_timer = None
+
+    def note(self, route: str, status: str, duration_s: float) -> None:
+        """Counts and logs a request. run() does this itself."""
+        self._requests += 1
+        self._admission.counters.note((self.protocol, route, "", status), duration_s)
+        level = logging.INFO if status != OK or (duration_s >= SLOW_S and route not in _WAITING) else logging.DEBUG
+        if log.isEnabledFor(level):
+            self._log(level, "request", route=route, status=status, time_ms=round(duration_s * 1000, 3))
+
+    def note_quick(self, count: int) -> None:
+        """Counts requests that were answered without a thread. Any thread may call this."""
+        self._requests += count
+        self._admission.counters.add((self.protocol, "quick", "", OK), count)
+
+    # ---------------------------------------------------------------- transactions
+
+    def open_transaction(self) -> Place:
+        """Counts a transaction that may outlive the connection. Raises Overloaded."""
+        return self.limits.transactions.take(self.caller is None or self.caller.is_reader)
+
+    def set_in_transaction(self, is_inside: bool) -> None:
+        """Counts the connection's own transaction. Raises Overloaded; the caller must then roll it back."""
+        if is_inside:
+            if self._transaction is None:
+                self._transaction = self.open_transaction()
+        elif self._transaction is not None:
+            self._transaction.release()
+            self._transaction = None
+
+    # ---------------------------------------------------------------- the end
+
+    def close(self) -> None:
+        """Called from any thread when the connection has ended. A transaction counts until set_in_transaction()."""
+        with self._mutex:
+            self.is_closed = True
+            if self._place is None:
+                return
+            self._place.release()
+            for forget in self._watches.values():
+                forget()
+        self._log(logging.INFO, "logout", requests=self._requests)
+
+    def _log(self, level: int, event: str, **facts: object) -> None:
+        log.log(level, event, extra={"facts": {
+            "protocol": self.protocol, **facts, "client": self.origin.address,
+            "caller": None if self.caller is None else self.caller.name}})
+
+
+def _is_cancellation(error: BaseException) -> bool:
+    return isinstance(error, StatementCancelled) and not isinstance(error, StatementTimeout)

@@ -1,0 +1,124 @@
+"""Turns: the right to run a statement. Only so many statements have one; the others wait in the order of arrival.
+
+    queued --> running <--> blocked: it waits for a lock or for changes, and another statement has its place
+                  '--> ended
+
+Waiters must never keep the holder of their lock from running. So a blocked statement counts for nothing, and the
+requests of a client that may hold locks go first and are never refused. A blocked statement continues at once when its
+wait ends, even beyond the limit, since it has the lock by then.
+"""
+from __future__ import annotations
+
+import itertools
+import threading
+from collections import OrderedDict
+from collections.abc import Callable
+
+from phantomdb.protocol.errors import Overloaded
+from phantomdb.server.admission.quotas import Capacity
+
+_NEW, _QUEUED, _RUNNING, _BLOCKED, _ENDED = range(5)         # not an enum, whose members are slow to look up
+
+
+class Turns:
+    """Thread-safe."""
+
+    def __init__(self, capacity: Capacity) -> None:
+        self._running = capacity
+        self._mutex = threading.Lock()                       # guards all of this, and the state of each turn
+        # The values number the arrivals.
+        self._holders: OrderedDict[Turn, int] = OrderedDict()
+        self._writers: OrderedDict[Turn, int] = OrderedDict()
+        self._readers: OrderedDict[Turn, int] = OrderedDict()
+        self._arrivals = itertools.count()
+        self.blocked = 0
+
+    @property
+    def running(self) -> int:
+        return len(self._running)
+
+    @property
+    def waiting(self) -> int:
+        return len(self._holders) + len(self._writers) + len(self._readers)
+
+    def _queue_of(self, turn: Turn) -> OrderedDict[Turn, int]:
+        return self._readers if turn.is_reader else self._holders if turn.may_hold_locks else self._writers
+
+    def _next(self) -> Turn | None:
+        """Under the mutex: starts the turn that is due, if there is room for one."""
+        if self._holders and self._running.has_room(False):
+            queue = self._holders
+        else:
+            queues = [queue for queue, is_reader in ((self._writers, False), (self._readers, True))
+                      if queue and self._running.has_room(is_reader)]
+            if not queues:
+                return None
+            queue = min(queues, key=lambda queue: next(iter(queue.values())))
+        turn, _ = queue.popitem(last=False)
+        turn._state = _RUNNING
+        self._running.add(turn.is_reader)
+        return turn
+
+
+class Turn:
+    """The turn of one request. Any thread may call its methods."""
+
+    __slots__ = ("_on_start", "_state", "_turns", "is_reader", "may_hold_locks")
+
+    def __init__(self, turns: Turns, is_reader: bool, may_hold_locks: bool) -> None:
+        self._turns, self.is_reader, self.may_hold_locks = turns, is_reader, may_hold_locks and not is_reader
+        self._state = _NEW
+
+    def try_start(self) -> bool:
+        """Whether there was room, so that it runs."""
+        with self._turns._mutex:
+            return self._started()
+
+    def _started(self) -> bool:
+        running = self._turns._running
+        if not running.has_room(self.is_reader):             # if there is room, none of its kind is queued
+            return False
+        running.add(self.is_reader)
+        self._state = _RUNNING
+        return True
+
+    def start(self, on_start: Callable[[], object], queue_max: int | None) -> bool:
+        """True: it runs. False: it is queued, and `on_start` will be called, which must not block. Raises Overloaded if
+        `queue_max` requests wait already; readers that wait do not count against a writer."""
+        turns = self._turns
+        with turns._mutex:
+            if self._started():
+                return True
+            ahead = turns.waiting - (0 if self.is_reader else len(turns._readers))
+            if queue_max is not None and ahead >= queue_max and not self.may_hold_locks:
+                raise Overloaded
+            self._state, self._on_start = _QUEUED, on_start
+            turns._queue_of(self)[self] = next(turns._arrivals)
+            return False
+
+    def set_blocked(self, is_blocked: bool) -> None:
+        """For core.stopping.thread.on_wait."""
+        self._become(_BLOCKED if is_blocked else _RUNNING)
+
+    def end(self) -> None:
+        """Gives up its place, in the queue too. It may be called more than once."""
+        self._become(_ENDED)
+
+    def _become(self, state: int) -> None:
+        turns, following = self._turns, []
+        with turns._mutex:
+            before = self._state
+            if before in (state, _ENDED):
+                return
+            self._state = state
+            turns.blocked += (state == _BLOCKED) - (before == _BLOCKED)
+            if before == _QUEUED:
+                del turns._queue_of(self)[self]
+            elif state == _RUNNING:
+                turns._running.add(self.is_reader)
+            elif before == _RUNNING:
+                turns._running.add(self.is_reader, -1)
+                if turns._holders or turns._writers or turns._readers:
+                    following = list(iter(turns._next, None))
+        for turn in following:
+            turn._on_start()

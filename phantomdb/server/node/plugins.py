@@ -1,0 +1,73 @@
+"""The protocol of a plug-in (docs/frontends.md), which only turns bytes into bytes. This adds the admission to it."""
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from phantomdb.core.query import context
+from phantomdb.core.query.cancellation import Cancellation
+
+if TYPE_CHECKING:
+    from phantomdb.core.errors import PhantomError
+    from phantomdb.core.frontend_types import Connection, WireFrontend
+    from phantomdb.core.query.session import Session
+    from phantomdb.server.admission.client import Client
+    from phantomdb.server.node.server_state import ServerState
+
+
+class PluginConversation:
+    """A Conversation of wire_peer.py. Where its messages begin and end is not known here, so each piece that arrives
+    counts as a request, and all bytes since the last answer count as one message. A request that the admission refuses
+    ends the connection."""
+
+    has_more = False
+
+    def __init__(self, server: ServerState, client: Client, plugin: WireFrontend) -> None:
+        self._server, self._client, self._plugin = server, client, plugin
+        self._connection: Connection | None = None
+        self._sessions: list[Session] = []
+        self._running = Cancellation()                       # of the request that runs
+        self.is_open, self.pending_bytes = True, 0
+
+    def receive(self, data: bytes) -> bytes:
+        self._running = Cancellation()
+        if self._client.is_closed:                           # interrupt() may have met the earlier cancellation
+            self._running.cancel()
+        may_hold_locks = any(session.in_transaction or session.holds_state for session in self._sessions)
+        answer = self._client.run("request", lambda: self._answer(data), self._running, may_hold_locks=may_hold_locks)
+        self.pending_bytes = 0 if answer else self.pending_bytes + len(data)
+        return answer
+
+    def _answer(self, data: bytes) -> bytes:
+        if self._server.home is not None:
+            self._server.home.require()
+        for session in self._sessions:
+            session.within = self._running
+        # for reads outside a statement, such as a document cursor's
+        with context.use(context.StatementContext(cancellation=self._running)):
+            self._connection = self._connection or self._plugin.connect(self._log_in)
+            answer = self._connection.receive(data)
+        self.is_open = self._connection.is_open
+        self._client.set_in_transaction(any(session.in_transaction for session in self._sessions))
+        return answer
+
+    def _log_in(self, key: str | None) -> Session:
+        name, role, _ = self._client.log_in(key, is_key_meant=key is not None)
+        session = self._server.database.session(user=name, role=role)
+        session.within = self._running
+        self._sessions.append(session)
+        return session
+
+    def refusal(self, error: PhantomError) -> bytes:
+        self._client.note("request", error.code, 0.0)
+        return b""
+
+    def answer_at_once(self, data: bytes) -> bytes | None:
+        return None
+
+    def interrupt(self) -> None:
+        self._running.cancel()
+
+    def close(self) -> None:
+        for session in self._sessions:
+            session.close()
+        self._client.set_in_transaction(False)
