@@ -73,7 +73,7 @@ class Upkeep:
         with self._condition:
             self._waiting += [item for item in waiting if item not in self._waiting]
             self._left = left
-            self._is_sweep_due = bool(self._interval_s)
+            self._is_sweep_due = bool(self._tables.store.options.sweep_interval_s)
             self._condition.notify_all()
 
     def stop(self, *, waits: bool = True) -> None:
