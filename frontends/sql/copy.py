@@ -14,15 +14,16 @@ from __future__ import annotations
 import io
 import os
 from collections.abc import Mapping
+from contextlib import nullcontext
 from typing import IO, TYPE_CHECKING, Any
 
 from phantomdb.core.query.errors import (
     DatatypeMismatch, FeatureNotSupported, InvalidParameterValue, SyntaxFailure, UndefinedColumn,
 )
-from phantomdb.core.query.transfer.export import export, write
+from phantomdb.core.query.transfer.export import appearing, export, write
 from phantomdb.core.query.transfer.load import load_batches
 from phantomdb.core.query.transfer.batches import batches_of
-from phantomdb.core.query.transfer.files import FileFormat, encoding_named, spooled
+from phantomdb.core.query.transfer.files import FileFormat, encoding_named, nesting_checked, spooled
 from phantomdb.core.query.result import Result
 from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.extensions import MARK
@@ -40,8 +41,8 @@ _KINDS = {"text": "text", "csv": "csv", "jsonl": "jsonl", "ndjson": "jsonl", "js
           "arrow": "arrow", "excel": "excel", "auto": "auto"}
 _OPTIONS = {"format", "delimiter", "null", "header", "quote", "escape", "encoding"}
 _FOUND_OUT = {"format", "delimiter", "null", "header", "quote", "encoding", "decimal", "dates", "skip", "sheet"}
-_UNSUPPORTED = {"force_quote", "force_not_null", "force_null", "freeze", "on_error", "default", "log_verbosity",
-                "reject_limit"}
+_FORCING = ("force_quote", "force_null", "force_not_null")       # these name columns
+_UNSUPPORTED = {"freeze", "on_error", "default", "log_verbosity", "reject_limit"}
 
 
 def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
@@ -53,23 +54,30 @@ def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Param
     if isinstance(file, str):
         sql.session.require(Role.ADMIN, "use files of the server")
     options = node.get("options", [])
-    form = _format(options) if _form_of(options) is None or "is_from" not in node else FileFormat("auto")
+    is_read = "is_from" in node
+    form = _format(options, is_read) if _form_of(options) is None or not is_read else FileFormat("auto")
+    if form.kind == "auto" and not is_read:
+        raise InvalidParameterValue("FORMAT auto goes with COPY FROM")
     columns = [text_of(item) for item in node.get("attlist", ())]
     if "query" in node:
         source = statement.inner(node["query"])
     else:
         table = table_of(sql.names(), node["relation"])
         for column in columns:
-            if table.column(column) is None:
+            if table.column(column) is None and not table.is_flexible:
                 raise UndefinedColumn(f'column "{column}" of relation "{table.name}" does not exist', column=column)
-        if "is_from" in node:
+        if is_read:
             if isinstance(file, str):
                 return _load(sql, table, columns, file, form, _form_of(options))
             with spooled(file, sql.session.engine.store.options.temporary_folder) as path:
                 return _load(sql, table, columns, path, form, _form_of(options))
-        names = columns or [column.name for column in table.columns]
-        source = statement.inner(query_of([{"ColumnRef": {"fields": [{"String": {"sval": name}}]}} for name in names],
-                                          node["relation"]))
+        if table.is_flexible and form.kind == "jsonl" and not columns:
+            from phantomdb.core.query.transfer.documents import export_documents
+            with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
+                return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
+        fields: list[Node] = [{"String": {"sval": name}} for name in columns or [one.name for one in table.columns]]
+        fields = [{"A_Star": {}}] if table.is_flexible and not columns else fields
+        source = statement.inner(query_of([{"ColumnRef": {"fields": [field]}} for field in fields], node["relation"]))
     count = sql.stream(source, lambda rows: export(rows, file, form) if isinstance(file, str)
                        else write(rows, file, form), parameters)
     return Result(tag="COPY", row_count=count)
@@ -121,6 +129,9 @@ def _form_of(nodes: list[Node]) -> Form | None:
 
 def _load(sql: BaseSqlSession, table: Table, columns: list[str], path: str, form: FileFormat, detected: Form | None
           ) -> Result:
+    if table.is_flexible and form.kind == "jsonl":
+        from phantomdb.core.query.transfer.source import Form
+        detected = Form("jsonl")
     if detected is not None:
         from phantomdb.core.query.transfer.importing import Import, Importer, Quiet
         from phantomdb.core.query.transfer.names import Name
@@ -130,16 +141,20 @@ def _load(sql: BaseSqlSession, table: Table, columns: list[str], path: str, form
         sql.notices += done.notes
         return Result(tag="COPY", row_count=done.rows)
     wanted = tuple(columns or [column.name for column in table.columns if column.generated is None])
-    names, batches = batches_of(path, form, wanted, bool(columns))
-    return Result(tag="COPY", row_count=load_batches(sql.session, table, names, batches))
+    if unknown := {*form.force_null, *form.force_not_null} - {"*", *wanted}:
+        raise UndefinedColumn(f'column "{min(unknown)}" of FORCE_NULL or FORCE_NOT_NULL is not referenced by COPY')
+    with nesting_checked():
+        names, batches = batches_of(path, form, wanted, bool(columns))
+        return Result(tag="COPY", row_count=load_batches(sql.session, table, names, batches))
 
 
-def _format(nodes: list[Node]) -> FileFormat:
+def _format(nodes: list[Node], is_read: bool) -> FileFormat:
     for node in nodes:
         if (name := node["DefElem"]["defname"]) in _UNSUPPORTED:
             raise FeatureNotSupported(f"COPY with {name.upper()}", position=location_of(node))
-    options = options_of(nodes, _OPTIONS, "COPY")
-    if len(options) < len(nodes):
+    forced = {node["DefElem"]["defname"]: _columns_of(node) for node in nodes if node["DefElem"]["defname"] in _FORCING}
+    options = options_of([node for node in nodes if node["DefElem"]["defname"] not in _FORCING], _OPTIONS, "COPY")
+    if len(options) + len(forced) < len(nodes):
         raise SyntaxFailure("conflicting or redundant options", position=location_of(nodes))
     kind = _KINDS.get(options.get("format", "text").lower())
     if options.get("format") == "binary":
@@ -151,9 +166,15 @@ def _format(nodes: list[Node]) -> FileFormat:
     is_csv = kind == "csv"
     if not is_csv and options.keys() & {"quote", "escape"}:
         raise InvalidParameterValue("COPY QUOTE and ESCAPE go with the format csv")
+    for name in forced:
+        if not is_csv:
+            raise FeatureNotSupported(f"COPY {name.upper()} with another format than csv")
+        if is_read == (name == "force_quote"):
+            raise FeatureNotSupported(f"COPY {'FROM' if is_read else 'TO'} with {name.upper()}")
     form = FileFormat(kind, options.get("delimiter", "," if is_csv else "\t"),
                       options.get("null", "" if is_csv else "\\N"), options.get("quote", '"'))
-    for what, text in (("delimiter", form.delimiter), ("quote", form.quote)):
+    escape = options.get("escape", form.quote)
+    for what, text in (("delimiter", form.delimiter), ("quote", form.quote), ("escape", escape)):
         if len(text) != 1 or text in "\r\n" or ord(text) > 127:
             raise InvalidParameterValue(f"COPY {what} must be a single one-byte character")
     if form.delimiter == form.quote and is_csv:
@@ -162,10 +183,20 @@ def _format(nodes: list[Node]) -> FileFormat:
         raise InvalidParameterValue(f'COPY delimiter cannot be "{form.delimiter}"')
     if form.delimiter in form.null or "\n" in form.null or "\r" in form.null:
         raise InvalidParameterValue("COPY null representation cannot hold the delimiter or a line break")
-    if options.get("escape", form.quote) != form.quote:
-        raise FeatureNotSupported("COPY ESCAPE other than the quote")
     header = options.get("header", "off")
     matches = header.lower() == "match"
     encoding = encoding_named(options["encoding"]) if "encoding" in options else "utf-8"
     return FileFormat(kind, form.delimiter, form.null, form.quote, matches or is_true(header, "HEADER"), matches,
-                      encoding)
+                      encoding, escape != form.quote, escape, force_quote=forced.get("force_quote", ()),
+                      force_null=forced.get("force_null", ()), force_not_null=forced.get("force_not_null", ()))
+
+
+def _columns_of(node: Node) -> tuple[str, ...]:
+    """The columns that an option names, or *."""
+    argument = node["DefElem"].get("arg", {})
+    if "A_Star" in argument:
+        return ("*",)
+    if "List" not in argument:
+        raise InvalidParameterValue(f'argument to option "{node["DefElem"]["defname"]}" must be a list of column names',
+                                    position=location_of(node))
+    return tuple(map(text_of, argument["List"]["items"]))

@@ -245,6 +245,7 @@ SETTINGS: dict[str, Setting] = {
     "transaction_deferrable": _switch("transaction_deferrable", "off", "no effect"),
     "transaction_isolation": Setting("serializable", _level, "isolation of the open transaction"),
     "transaction_read_only": _switch("transaction_read_only", "off", "whether the open transaction only reads"),
+    "transaction_timeout": _only("transaction_timeout", "0", "no effect: a transaction has no time limit"),
     "work_mem": Setting("4MB", _anything, "no effect: query_memory_bytes is an option of the database"),
     "xmloption": _only("xmloption", "content", "there is no XML"),
 }

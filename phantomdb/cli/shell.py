@@ -8,9 +8,10 @@ COPY FROM STDIN (copying.py). shell_state.py runs the statements and shows their
 """
 from __future__ import annotations
 
+import io
 import sys
 import traceback
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -61,18 +62,20 @@ class Shell(ShellState):
         """Run the lines of a file."""
         if self.include_depth >= INCLUDES_MAX:
             raise CommandError(f"\\i: more than {INCLUDES_MAX} nested files")
-        pending, self.scanner = self.scanner, StatementScanner()
+        from phantomdb.core.query.transfer.scripts import opened_script
+        before = self.scanner, self.data, self.is_script
+        self.scanner, self.data, self.is_script = StatementScanner(), None, True
         self.include_depth += 1
         try:
-            with open(Path(path).expanduser(), encoding="utf-8-sig") as file:
+            with opened_script(str(Path(path).expanduser())) as (file, notes):
+                for note in notes:
+                    self.complain(f"NOTICE:  {note}")
                 for line in file:
                     self.feed(line)
             self.finish()
-        except UnicodeDecodeError as error:
-            raise CommandError(f"\\i: {path} is not UTF-8: {error.reason} at byte {error.start}") from None
         finally:
             self.include_depth -= 1
-            self.scanner = pending
+            self.scanner, self.data, self.is_script = before
 
 
 # -------------------------------------------------------------------- running it
@@ -89,10 +92,24 @@ def run_shell(target: str, *, commands: Sequence[str], format_name: str, read_on
         try:
             if terminal is not None:
                 return converse(shell, terminal)
-            return read_all(shell, [[text] for text in commands] or [sys.stdin])
+            return read_all(shell, [[text] for text in commands] or [piped_lines()])
         finally:
             shell.redirect("")
             shell.sql.session.close()
+
+
+def piped_lines() -> Iterator[str]:
+    """Standard input as it arrives. Raises CommandError if it is not UTF-8, or UTF-16 as PowerShell writes it."""
+    from phantomdb.core.query.transfer.encodings import wide_encoding
+    peek = getattr(getattr(sys.stdin, "buffer", None), "peek", None)
+    if peek is not None and (encoding := wide_encoding(peek(4096))) and isinstance(sys.stdin, io.TextIOWrapper):
+        sys.stdin.reconfigure(encoding=encoding, errors="strict")
+    try:
+        for line in sys.stdin:
+            line.encode()                                    # depending on the locale, wrong bytes get this far
+            yield line
+    except UnicodeError:
+        raise CommandError("the input is not UTF-8; \\i FILE and `phantomdb import` read other encodings") from None
 
 
 def keyboard() -> Terminal | PlainTerminal:

@@ -32,7 +32,9 @@ T = TypeVar("T")
 INTERRUPT_INTERVAL_S = 0.1               # between checks for Ctrl-C
 # These statements may change which names exist.
 _DEFINING = ("CREATE", "ALTER", "DROP", "SET", "ROLLBACK", "IMPORT")
-_RIGHTS = re.compile(r"\s*(?:--[^\n]*\n\s*)*(GRANT|REVOKE|ALTER\s+DEFAULT\s+PRIVILEGES)\b", re.IGNORECASE)
+_RIGHTS = re.compile(r"\s*(?:--[^\n]*\n\s*)*(GRANT|REVOKE|ALTER\s+DEFAULT\s+PRIVILEGES|"
+                     r"(?:RE)?SET\s+SESSION\s+AUTHORIZATION)\b", re.IGNORECASE)
+_ENCODING = re.compile(r"\s*(?:--[^\n]*\n\s*)*SET client_encoding = '\w+';")
 # Server-side programs, which a PostgreSQL dump defines before the rows.
 _PROGRAMS = re.compile(r"\s*(?:--[^\n]*\n\s*)*((?:CREATE|ALTER)\s+(?:OR\s+REPLACE\s+)?(?:CONSTRAINT\s+|EVENT\s+)?"
                        r"(?:FUNCTION|PROCEDURE|TRIGGER|AGGREGATE|RULE|POLICY))\b", re.IGNORECASE)
@@ -101,6 +103,8 @@ class ShellState:
         self.last = text
         if self.is_script and (rights := _RIGHTS.match(text)):           # PostgreSQL's dumps always have them
             self.complain(f"NOTICE:  {rights[1].upper()} has no effect here: permissions come from the roles of keys")
+            return
+        if self.is_script and _ENCODING.match(text):         # the script has been decoded already
             return
         copy = standard_copy(text)
         files: list[Any] = []

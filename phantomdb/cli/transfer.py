@@ -7,7 +7,6 @@ from __future__ import annotations
 import os
 import re
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
@@ -15,18 +14,16 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
 import phantomdb
-from phantomdb.cli.collections import export_documents, import_documents, is_collection
 from phantomdb.cli.drawing import shown
 from phantomdb.cli.exit_status import EXIT_FAILED, fail
 from phantomdb.cli.output import print_table, row_progress
 from phantomdb.cli.targets import opened
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.query.transfer.column_names import names_of_columns
-from phantomdb.core.query.transfer.export import PACKED, appearing, packing, write
+from phantomdb.core.query.transfer.export import PACKED, appearing, packing, write_named
 from phantomdb.core.query.transfer.files import FileFormat
 from phantomdb.core.query.transfer.importing import Import, Importer, rows_text
-from phantomdb.core.query.transfer.names import Name, selection
+from phantomdb.core.query.transfer.names import Name
 
 if TYPE_CHECKING:
     from phantomdb.client.database import RemoteDatabase
@@ -90,24 +87,20 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
     """Exits with status 1 if rows were refused. `is_named`: whether the user has named the table."""
     if not is_named and Path(job.path).is_file() and (tables := _tables_of(job)):
         for name in tables:
-            takes_key = job.mode in (None, "create") and not job.primary_key
             import_file(target, replace(job, form=replace(job.form, sheet=name), name=Name("public", name.lower()),
-                                        primary_key=_key_of(job.path, name) if takes_key else job.primary_key))
+                                        tables=() if job.form.sheet else tables))
         return
     import typer
     from phantomdb.core.query.transfer.files import opened as opened_file
     from phantomdb.core.query.transfer.recognition import kind_of
     if Path(target).is_file() and not Path(job.path).is_file() and job.path != "-":
         raise InvalidArgument(f"{target} is a file, and the database comes first: phantomdb import {job.path} {target}")
-    with _spooled(job.path) as job.path, opened_file(job.path) as file, _target(target, job) as target, \
-            opened(target) as db:
+    with _spooled(job.path) as job.path, opened_file(job.path) as file, opened(_target(target, job)) as db:
         if job.form.kind is None and kind_of(job.path, job.file_name) == "sql":
             if _run_script(db, job):
                 raise typer.Exit(EXIT_FAILED)
             return
-        if (documents := import_documents(db, job)) is not None:
-            done = documents
-        elif isinstance(db, phantomdb.Database):
+        if isinstance(db, phantomdb.Database):
             done = Importer(db.frontend("sql"), job, row_progress).run()
         else:
             from phantomdb.client.files import import_
@@ -137,11 +130,6 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
             raise typer.Exit(EXIT_FAILED)
 
 
-def _key_of(path: str, table: str) -> list[str]:
-    from phantomdb.core.query.transfer import sqlite_files
-    return names_of_columns(sqlite_files.primary_key_of(path, table))
-
-
 def _tables_of(job: Import) -> list[str]:
     """The tables to import from a SQLite database, each under its own name; empty for other files."""
     from phantomdb.core.query.transfer import sqlite_files
@@ -151,27 +139,23 @@ def _tables_of(job: Import) -> list[str]:
     return [job.form.sheet] if job.form.sheet else sqlite_files.tables_of(job.path)
 
 
-@contextmanager
-def _target(target: str, job: Import) -> Iterator[str]:
+def _target(target: str, job: Import) -> str:
     """The database to use. A dry run does not create it."""
     if job.is_trial and "://" not in target and not Path(target).exists():
-        with tempfile.TemporaryDirectory() as folder:
-            yield folder
-    else:
-        yield target
+        return ":memory:"
+    return target
 
 
 def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import) -> int:
     """Run a SQL script, such as pg_dump writes; return the exit status."""
     from phantomdb.cli.shell import Shell, read_all
-    from phantomdb.core.query.transfer.recognition import recognized
-    from phantomdb.core.query.transfer.source import option_of_command
+    from phantomdb.core.query.transfer.scripts import opened_script
     if job.is_trial:
         print("This is a script of SQL: its statements are run one after the other.")
         return 0
-    with recognized(job.path, job.file_name, "sql", job.form.encoding, option_of_command) as source, \
-            open(source.path, encoding="utf-8-sig", newline="") as text, \
-            open(os.devnull, "w", encoding="utf-8") as output:
+    with opened_script(job.path, job.form.encoding) as (text, notes), open(os.devnull, "w", encoding="utf-8") as output:
+        for note in notes:
+            print(f"note: {shown(note)}", file=sys.stderr)
         shell = Shell(db, output, sys.stderr, format_name="table")
         try:
             status = read_all(shell, [text])
@@ -207,11 +191,8 @@ def export(source: str, what: str, target: str, form: FileFormat) -> None:
     is_file = target != "-"
     with opened(source, create=False) as db, row_progress("exporting") as progress, \
             appearing(target) if is_file else nullcontext(sys.stdout.buffer) as plain, packing(target, plain) as file:
-        if form.kind == "jsonl" and is_collection(db, Name.parse(what)):
-            count = export_documents(db, Name.parse(what).name, file, progress.set_rows)
-        elif isinstance(db, phantomdb.Database):
-            sql = db.frontend("sql")
-            count = sql.stream(selection(sql, what), lambda rows: write(rows, file, form, progress.set_rows))
+        if isinstance(db, phantomdb.Database):
+            count = write_named(db.frontend("sql"), what, file, form, progress.set_rows)
         else:
             from phantomdb.client.files import export as export_from
             count = export_from(db._connections.of_thread(), what, file, form)

@@ -56,17 +56,18 @@ def records_end(const unsigned char[::1] data not None, unsigned char delimiter,
 cdef class PlainCells:
     """Rewrites other programs' CSV to RFC 4180 as a stream, keeping cells and line numbers.
 
-        "say \\"hi\\""     a backslash before quotes: they are doubled, and \\\\ is one backslash
+        "say \\"hi\\""     a backslash, or another escape, before quotes: they are doubled, and \\\\ is one backslash
         1, "a, b" ,2     blanks around cells: they are dropped
     """
-    cdef unsigned char delimiter, quote
+    cdef unsigned char delimiter, quote, escape
     cdef bint has_escapes, is_padded, is_escaped
     cdef State state
     cdef Py_ssize_t blanks               # held back: they belong to a cell only if it goes on
 
-    def __init__(self, unsigned char delimiter, unsigned char quote, bint has_escapes, bint is_padded):
+    def __init__(self, unsigned char delimiter, unsigned char quote, bint has_escapes, bint is_padded,
+                 unsigned char escape=c'\\'):
         self.delimiter, self.quote, self.has_escapes, self.is_padded = delimiter, quote, has_escapes, is_padded
-        self.state, self.is_escaped, self.blanks = AT_START, False, 0
+        self.escape, self.state, self.is_escaped, self.blanks = escape, AT_START, False, 0
 
     def read(self, const unsigned char[::1] data not None):
         """Rewrites the next bytes of the file."""
@@ -81,11 +82,11 @@ cdef class PlainCells:
                 if character == quote:
                     text[end] = quote
                     end += 1
-                elif character not in (c'\\', 10):
-                    text[end] = c'\\'
+                elif character not in (self.escape, 10):
+                    text[end] = self.escape
                     end += 1
             elif self.state == IN_QUOTES:
-                if character == c'\\' and self.has_escapes:
+                if character == self.escape and self.has_escapes:
                     self.is_escaped = True
                     continue
                 if character == quote:

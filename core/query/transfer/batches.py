@@ -10,6 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from phantomdb.core.query.errors import CharacterNotInRepertoire
+from phantomdb.core.query.transfer.encodings import wide_encoding
 from phantomdb.core.query.transfer.files import FileFormat, Report, opened
 from phantomdb.core.query.transfer.values import Batch
 
@@ -19,6 +21,8 @@ def batches_of(path: str, form: FileFormat, names: Sequence[str], is_named: bool
     """(columns, rows) of a file. Text and CSV are matched by position, other formats by name: these return only the
     columns that the file has, unless `is_named`. `report` is called with the bytes read so far. BadFileFormat,
     CharacterNotInRepertoire, UndefinedColumn."""
+    if form.kind in ("text", "csv", "jsonl"):
+        require_narrow(path)
     if form.kind == "text":
         from phantomdb.core.query.transfer.text_files import TextFile
         return names, TextFile(path, form, names).batches(report)
@@ -32,6 +36,13 @@ def batches_of(path: str, form: FileFormat, names: Sequence[str], is_named: bool
     return columnar_files.batches(path, form.kind, names, is_named, report)
 
 
+def require_narrow(path: str) -> None:
+    """CharacterNotInRepertoire: the file is in UTF-16 or UTF-32."""
+    with opened(path) as file:
+        if encoding := wide_encoding(file.read(4096)):
+            raise CharacterNotInRepertoire(f"the file is in {encoding.upper()}, which only FORMAT auto reads")
+
+
 def header_of(path: str, form: FileFormat) -> list[str]:
     """The fields of the first line of a text or CSV file. BadFileFormat."""
     if form.kind == "csv":
@@ -39,5 +50,5 @@ def header_of(path: str, form: FileFormat) -> list[str]:
         fields = first_record(path, form)
     else:
         with opened(path) as file:
-            fields = file.readline().decode(form.encoding, "replace").rstrip("\r\n").split(form.delimiter)
+            fields = file.readline().decode(form.encoding, "replace").strip("\ufeff\r\n").split(form.delimiter)
     return fields[:-1] if len(fields) > 1 and fields[-1] == "" else fields

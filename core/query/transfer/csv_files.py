@@ -33,8 +33,8 @@ class _Blocks:
         self._delimiter, self._quote = ord(form.delimiter), form.quote.encode()
         self._encoding = form.encoding
         self._decoder = None if form.encoding == "utf-8" else codecs.getincrementaldecoder(form.encoding)()
-        self._plain = PlainCells(self._delimiter, self._quote[0], form.has_escapes, form.is_padded) if (
-            form.has_escapes or form.is_padded) else None
+        self._plain = PlainCells(self._delimiter, self._quote[0], form.has_escapes, form.is_padded,
+                                 ord(form.escape)) if form.has_escapes or form.is_padded else None
         self._left = form.end                    # bytes that may be read; None: all
         self._above = form.first_line - 1        # lines still to be skipped
         self._is_at_start = True
@@ -179,9 +179,22 @@ class _Lines:
         marks = f"{self._form.delimiter}\r\n ".encode()
         return [not record.strip(marks) for record in self._records() if self._has_empty or record.strip(b"\r\n")]
 
-    def without_blank(self) -> bytes:
-        """The block with whitespace-only lines emptied, so that they are not read as rows of one cell."""
-        return b"".join(record if record.strip() else record.lstrip(b" \t") for record in self._records())
+    def evened(self, columns: int, cells: int) -> bytes:
+        """The block with `cells` in each row, where only separators at the end of the line are too many, or are missing
+        behind all `columns`. Lines of blanks are emptied, so that they are not read as rows of one cell."""
+        delimiter, quote = self._form.delimiter.encode(), re.escape(self._form.quote.encode())
+        quoted = re.compile(b"(?:^|(?<=%s))%s(?:[^%s]++|%s%s)*+%s" % (re.escape(delimiter), *[quote] * 5))
+
+        def even(record: bytes) -> bytes:
+            if not record.strip():
+                return record.lstrip(b" \t")
+            body = record.rstrip(b"\r\n")
+            count = quoted.sub(b"", body).count(delimiter) + 1
+            if count > cells and body.endswith(delimiter * (count - cells)):
+                return body[:cells - count] + record[len(body):]
+            return body + delimiter * (cells - count) + record[len(body):] if columns <= count < cells else record
+
+        return b"".join(map(even, self._records()))
 
 
 def batches(path: str, form: FileFormat, names: Sequence[str], report: Report | None = None,
@@ -217,7 +230,7 @@ def _batch(block: bytes, line: int, form: FileFormat, names: Sequence[str], cell
     try:
         table = _table(block, form, cells)
     except pa.ArrowInvalid as error:
-        repaired = lines.without_blank() if form.drops_empty else block
+        repaired = lines.evened(len(names), len(cells)) if form.drops_empty else block
         if repaired == block:
             raise _explained(str(error), lines, names) from None
         yield from _batch(repaired, line, form, names, cells, dropped)
@@ -227,10 +240,12 @@ def _batch(block: bytes, line: int, form: FileFormat, names: Sequence[str], cell
         has_extra = pc.not_equal(columns.pop().fill_null(""), "")
         if (row := pc.index(has_extra, True).as_py()) >= 0:
             raise BadFileFormat(f"{lines.name(row)}: extra data after last expected column")
+    if form.force_null or form.force_not_null:
+        columns = [_forced(column, name, form) for column, name in zip(columns, names, strict=True)]
     locate, count = lines.name, table.num_rows
     if form.drops_empty and all(column.null_count for column in columns):
         is_empty = reduce(pc.and_, [column.is_null() for column in columns])
-        if b"\\N" in block:                                  # a row of explicit NULLs is not empty
+        if b"\\N" in block or form.quotes_all:               # a row of explicit NULLs is not empty
             is_empty = pa.array(lines.are_empty())
         if len(rows := pc.indices_nonzero(pc.invert(is_empty))) < count:
             if dropped is not None:
@@ -239,6 +254,15 @@ def _batch(block: bytes, line: int, form: FileFormat, names: Sequence[str], cell
             locate = partial(_locate_among, lines, rows)
     if count:
         yield Batch(names, columns, count, locate)
+
+
+def _forced(column: pa.Array, name: str, form: FileFormat) -> pa.Array:
+    """FORCE_NULL: the word for NULL means it in quotes, too. FORCE_NOT_NULL: without quotes it is a text."""
+    import pyarrow.compute as pc
+    is_quoted = pc.equal(column, form.null).fill_null(False)
+    if {name, "*"}.intersection(form.force_not_null):
+        column = column.fill_null(form.null)
+    return pc.if_else(is_quoted, None, column) if {name, "*"}.intersection(form.force_null) else column
 
 
 def _locate_among(lines: _Lines, rows: pa.Array, row: int) -> str:

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from decimal import Decimal
+from itertools import islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from phantomdb.core.query.transfer.spellings import COMMA, DATES, NUMBERS, POINT, Spelling, has_unit, looks_like_day
@@ -93,6 +94,7 @@ class Column:
         self.day: Example | None = None                      # dates that cannot be parsed are text
         self.unit: Example | None = None                     # numbers with units are text
         self.start = ""                                      # the first value, as text
+        self.numbers: dict[str, None] = {}                   # some of the texts that may be numbers
         self.tests = _TESTS
 
     def add(self, data: Any, locate: Callable[[int], str]) -> None:
@@ -141,6 +143,13 @@ class Column:
         for word in set(values.unique().to_pylist()) & set(self.null_words) - self.nulls.keys():
             self.nulls[word] = first(data, word, locate)
 
+    def note_numbers(self, texts: Sequence[str]) -> None:
+        """Keeps a sample: the first texts, and of later ones those that have more than digits."""
+        if len(self.numbers) < LIKELY_ROWS:
+            marked = (text for text in texts if not text.isdecimal())
+            earliest = () if self.numbers else texts[:SAMPLE_ROWS]
+            self.numbers |= dict.fromkeys([*islice(marked, SAMPLE_ROWS), *earliest])
+
     def fit(self, values: pa.Array, data: pa.Array, locate: Callable[[int], str]) -> bool:
         """Whether a type other than text fits the texts. If not, nothing is changed."""
         fitting = _fitting(values, self.candidates(), self.tests)
@@ -168,6 +177,8 @@ class Column:
                     differing[spelling.option] = first(data, text, locate)
         if not spellings and TEXT in fitting[:1]:
             return False
+        if POINT in spellings or COMMA in spellings:
+            self.note_numbers(distinct or values.slice(0, SAMPLE_ROWS).to_pylist())
         if BOOL in fitting:
             self.letters |= set(values.unique().to_pylist())
         self.possible, self.spellings, self.differing = fitting, spellings, differing

@@ -5,8 +5,11 @@ For those we choose the encoding that gives the most plausible words, preferring
 """
 from __future__ import annotations
 
+import codecs
 import re
 
+MARKS = ((codecs.BOM_UTF8, "utf-8"), (codecs.BOM_UTF32_LE, "utf-32"), (codecs.BOM_UTF32_BE, "utf-32"),
+         (codecs.BOM_UTF16_LE, "utf-16"), (codecs.BOM_UTF16_BE, "utf-16"))
 # Most common first: Western, Turkish, Central European twice, with a euro sign on Unix, old Macs, DOS.
 LATIN = ("cp1252", "cp1254", "cp1250", "iso8859_2", "iso8859_15", "mac_roman", "cp850")
 _OTHERS = ["cp1251", "koi8_r", "cp866", "cp1253", "cp1255", "cp1256", "cp932", "euc_jp", "gb18030", "big5", "cp949",
@@ -24,6 +27,18 @@ _UNLIKELY = re.compile("|".join((
 _RUSSIAN = re.compile(r"(?:[\x00-\x7f\xab\xbb\u2013\u2014\u2116]|(?<![\u0401-\u045f])"
                       r"(?:[\u0401-\u042f]?[\u0430-\u045f]+|[\u0401-\u042f]+)(?![\u0401-\u045f]))*")
 _ICELANDIC, _ITS_VOWELS = re.compile("[\xd0\xdd\xde\xf0\xfd\xfe]"), re.compile("[\xe1\xe6\xed\xf3\xfa]")
+
+
+def wide_encoding(head: bytes) -> str | None:
+    """UTF-16 or UTF-32, if a file begins with its mark. UTF-16 of mostly Latin text has a zero in every second byte."""
+    if marked := next((name for mark, name in MARKS if head.startswith(mark)), None):
+        return None if marked == "utf-8" else marked
+    if b"\0" not in head:
+        return None
+    even, odd = head[::2].count(0), head[1::2].count(0)
+    if max(even, odd) > 0.3 * len(head) / 2 and min(even, odd) < 0.05 * len(head):
+        return "utf-16-le" if odd > even else "utf-16-be"
+    return None
 
 
 def guessed(sample: bytes) -> str:

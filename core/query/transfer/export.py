@@ -18,7 +18,7 @@ from typing import IO, TYPE_CHECKING, Any
 from phantomdb.core.errors import StorageError
 from phantomdb.core.query.values.json import write_json
 from phantomdb.core.query.values.casts import output_text, to_text, writer
-from phantomdb.core.query.errors import CharacterNotInRepertoire, FeatureNotSupported
+from phantomdb.core.query.errors import CharacterNotInRepertoire, FeatureNotSupported, UndefinedColumn
 from phantomdb.core.query.transfer.column_names import unique_names
 from phantomdb.core.query.transfer.files import FileFormat, opened
 from phantomdb.core.query.result import RowStream
@@ -80,6 +80,16 @@ def write(result: RowStream, file: IO[bytes], form: FileFormat, report: Report |
         raise CharacterNotInRepertoire(f"a character cannot be written in {form.encoding}") from None
 
 
+def write_named(sql: Any, what: str, file: IO[bytes], form: FileFormat, report: Report | None = None) -> int:
+    """As write(), of a table, a collection or a query as the command line names it. `sql`: a SQL session."""
+    from phantomdb.core.query.transfer.names import Name, find, selection
+    if form.kind == "jsonl" and (match := find(sql, Name.parse(what))) is not None and match[1].is_flexible:
+        from phantomdb.core.query.transfer.documents import export_documents
+        return export_documents(sql.session, match[0].name, file, report)
+    count: int = sql.stream(selection(sql, what), lambda rows: write(rows, file, form, report))
+    return count
+
+
 def _ignore(_count: int) -> None:
     pass
 
@@ -127,11 +137,17 @@ def _write_csv(result: RowStream, file: IO[bytes], form: FileFormat, report: Rep
     quote, special = form.quote, {form.delimiter, form.quote, "\n", "\r"}
     encode = codecs.getincrementalencoder(form.encoding)().encode        # it writes a byte order mark once
 
-    def field(text: str) -> str:
+    escape = form.escape if form.has_escapes else quote
+    escapes = str.maketrans({quote: escape + quote, escape: escape + escape})
+    if unknown := set(form.force_quote) - {"*", *result.names}:
+        raise UndefinedColumn(f'FORCE_QUOTE column "{min(unknown)}" not referenced by COPY')
+    forced = [not {name, "*"}.isdisjoint(form.force_quote) for name in result.names]
+
+    def field(text: str, is_forced: bool = False) -> str:
         if form.is_for_people and _FORMULA.match(text):
             text = "'" + text
-        if text == form.null or text in ("\\.", "\\N") or not special.isdisjoint(text):
-            return quote + text.replace(quote, quote + quote) + quote
+        if is_forced or text == form.null or text in ("\\.", "\\N") or not special.isdisjoint(text):
+            return quote + (text.translate(escapes) if form.has_escapes else text.replace(quote, quote + quote)) + quote
         return text
 
     writers = _texts(result.types)
@@ -139,8 +155,9 @@ def _write_csv(result: RowStream, file: IO[bytes], form: FileFormat, report: Rep
     if form.has_header:
         file.write(encode(form.delimiter.join(map(field, result.names)) + "\n"))
     for rows in _batches(result, report):
-        lines = [form.delimiter.join([form.null if value is None else field(write(value))
-                                      for value, write in zip(row, writers, strict=True)]) for row in rows]
+        lines = [form.delimiter.join([form.null if value is None else field(write(value), is_forced)
+                                      for value, write, is_forced in zip(row, writers, forced, strict=True)])
+                 for row in rows]
         file.write(encode("\n".join(lines) + "\n"))
         count += len(rows)
     return count

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import codecs
 import io
+import re
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
@@ -10,7 +11,7 @@ from contextlib import contextmanager
 from typing import IO, Any
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core.errors import FileMissing, StorageError
+from phantomdb.core.errors import FileMissing, LimitExceeded, StorageError
 from phantomdb.core.query.errors import BadFileFormat, InvalidParameterValue
 
 BLOCK_BYTES = 4 << 20
@@ -29,7 +30,8 @@ class FileFormat:
     has_header: bool = False
     matches_header: bool = False         # the names of the header must be those of the columns
     encoding: str = "utf-8"
-    has_escapes: bool = False            # csv: quotes inside a cell are escaped with a backslash
+    has_escapes: bool = False            # csv: quotes inside a cell have `escape` before them
+    escape: str = "\\"
     is_padded: bool = False              # blanks around cells are padding
     first_line: int = 1                  # the lines above it are skipped
     end: int | None = None               # the bytes to read, if notes follow the table
@@ -37,6 +39,9 @@ class FileFormat:
     quotes_all: bool = False             # every cell is quoted, NULLs too
     drops_empty: bool = False            # rows without any value are skipped
     is_for_people: bool = False          # csv, for writing: keeps spreadsheets from evaluating texts
+    force_quote: Sequence[str] = ()      # csv: the columns of these options of COPY; * is all
+    force_null: Sequence[str] = ()
+    force_not_null: Sequence[str] = ()
 
 
 class _ReportingFile(io.FileIO):
@@ -73,6 +78,15 @@ def spooled(file: IO[bytes], folder: str | None = None) -> Iterator[str]:
         yield f"/proc/self/fd/{copy.fileno()}"
 
 
+@contextmanager
+def nesting_checked() -> Iterator[None]:
+    """For all that is done with the values of a file. LimitExceeded."""
+    try:
+        yield
+    except RecursionError:
+        raise LimitExceeded("a value in the file is nested too deeply") from None
+
+
 def location_of(word: str, first: int, row: int) -> str:
     return f"{word} {first + row}"
 
@@ -96,7 +110,7 @@ def match_header(header: Sequence[str], names: Sequence[str]) -> None:
 def encoding_named(name: str, *, is_any: bool = False) -> str:
     """Python's name for an encoding. A line break must be one byte in it, unless `is_any`. InvalidParameterValue."""
     try:
-        encoding = codecs.lookup(name.replace("SQL_ASCII", "ascii")).name
+        encoding = codecs.lookup(re.sub(r"(?i)^win(?=\d)", "cp", name.replace("SQL_ASCII", "ascii"))).name
         if "\n".encode(encoding) == b"\n" or (is_any and b"\n" in "\n".encode(encoding)):
             return encoding
     except (LookupError, UnicodeError):

@@ -13,6 +13,7 @@ import time
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
+from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -25,13 +26,14 @@ from phantomdb.core.query.errors import (
     UndefinedObject, UndefinedTable,
 )
 from phantomdb.core.query.functions.quoting import quote_ident
-from phantomdb.core.query.transfer.column_names import names_of_columns
+from phantomdb.core.query.transfer import json_files
+from phantomdb.core.query.transfer.column_names import names_of_columns, unique_names
 from phantomdb.core.query.transfer.load import load_accepted, load_batches
 from phantomdb.core.query.transfer.names import Name, find
 from phantomdb.core.query.transfer.source import OPTIONS, Form, SourceFile, opened_source
 from phantomdb.core.query.transfer.values import Batch
 from phantomdb.core.stopping import check
-from phantomdb.core.values import TEXT, Type
+from phantomdb.core.values import JSON, TEXT, Type
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
@@ -88,6 +90,7 @@ class Import:
     file_name: str = ""                  # its suffix may tell the format
     is_trial: bool = False               # nothing is changed; Done has the first rows
     caller: str = "command"              # or copy, load, request: messages spell options as this caller does
+    tables: Sequence[str] = ()           # of a SQLite database: all that are imported, in this order
 
 
 @dataclass(slots=True)
@@ -132,6 +135,8 @@ class Importer:
         self.source: SourceFile
         self.fields: list[int] = []                          # the positions of the file's fields that are read
         self.targets: list[str] = []                         # the columns that they go to
+        self.types: dict[str, Type] = {}                     # of a new table
+        self.key: Sequence[str] = ()
 
     def run(self) -> Done:
         job = self.job
@@ -148,23 +153,18 @@ class Importer:
         mode = job.mode or ("create" if table is None or job.is_trial else "")
         if mode == "add":
             mode = "create" if table is None else "append"
+        is_collection = table.is_flexible if table is not None else source.is_extended
         if not job.is_trial and (not mode or (mode == "create" and table is not None)):
-            raise DuplicateTable(f"table {job.name} already exists: use --append to add to it, or --replace")
+            raise DuplicateTable(f"{'collection' if is_collection else 'table'} {job.name} already exists: use "
+                                 "--append to add to it, or --replace")
         if mode != "create" and (job.types or job.primary_key):
             raise InvalidArgument("--type and --primary-key go with a new table")
-        if mode != "create" and table is None:
+        if mode != "create" and table is None and not is_collection:
             raise UndefinedTable(f"there is no table {job.name}: use --create to create it with the file's columns")
-        rows, preview = 0, []
         with self.progress("importing", size) as progress:
             try:
-                if mode == "create":
-                    table = self.create()
-                elif table is not None:
-                    self.match_columns(table)
-                if job.is_trial:
-                    preview = self.first_rows()
-                elif table is not None:
-                    rows = self.load(table, mode, progress)
+                rows, preview = self.into_collection(mode, progress) if is_collection else self.into_table(
+                    table, mode, progress)
             except BaseException as error:
                 if self.is_created and not progress.rows:
                     self.sql.execute(f"DROP TABLE {job.name}")
@@ -173,6 +173,42 @@ class Importer:
                 raise
         return Done(rows, size, time.perf_counter() - started, self.refused, self.created,
                     [*source.notes, *self.notes], preview)
+
+    def into_table(self, table: Table | None, mode: str, progress: Progress) -> tuple[int, list[Sequence[Any]]]:
+        """(the number of rows, the first rows of a trial)"""
+        if mode == "create":
+            table = self.create()
+        elif table is not None:
+            self.match_columns(table)
+        rows = 0 if self.job.is_trial or table is None else self.load(table, mode, progress)
+        if mode == "create" and self.source.kind == "sqlite":
+            self.keep_schema()
+        return rows, self.first_rows() if self.job.is_trial else []
+
+    def into_collection(self, mode: str, progress: Progress) -> tuple[int, list[Sequence[Any]]]:
+        from phantomdb.core.query.transfer.documents import WHOLE, documents_of, import_documents
+        job, source = self.job, self.source
+        if job.columns or job.types or job.primary_key:
+            raise InvalidArgument("--columns, --type and --primary-key go with tables, and this is a collection")
+        if source.kind == "jsonl":
+            documents = json_files.documents(source.path, progress.set_bytes)
+        else:
+            names = unique_names([name or f"column{position}" for position, name in enumerate(source.names, 1)])
+            types = source.look(None, [JSON if name == WHOLE else None for name in names])
+            documents = documents_of(source.batches(progress.set_bytes), names, types)
+        if job.is_trial:
+            return 0, [["document"], *([str(document)] for document in islice(documents, SHOWN_ROWS))]
+        return import_documents(self.session, job.name.name, documents, replaces=mode == "replace",
+                                batch_rows=job.batch_rows, report=progress.set_rows), []
+
+    def keep_schema(self) -> None:
+        """Gives the new table what the SQLite database declares for it."""
+        from phantomdb.core.query.transfer.sqlite_schema import Keeper
+        keeper = Keeper(self.sql, self.source.path, self.source.table, self.job.name, self.job.tables,
+                        is_trial=self.job.is_trial)
+        keeper.run(self.types, self.key)
+        self.created = ";\n".join([self.created, *keeper.statements])
+        self.notes += keeper.notes
 
     def explained(self, error: PhantomError, mode: str, rows: int) -> str:
         """The error's message, with what became of the import and what to do next."""
@@ -183,12 +219,12 @@ class Importer:
         if self.job.caller != "command":
             return text
         outcome = "the old rows are still there" if mode == "replace" else "nothing was imported"
-        if isinstance(error, LimitExceeded):
+        if isinstance(error, LimitExceeded) and "nested" not in text:
             return f"{text.partition('. A load')[0]}; {outcome}. Use --batch 10000 to commit in parts"
         if isinstance(error, AmbiguousFile):
             return f"{text}; {outcome}"
         if isinstance(error, BadFileFormat | CharacterNotInRepertoire):
-            return f"{text}; {outcome}. Fix the file, or specify its format (--delimiter, --quote, --encoding)"
+            return f"{text}; {outcome}. Fix the file, or specify its format (--delimiter, --quote, --encoding, --skip)"
         if isinstance(error, QueryError) and not isinstance(error, _NO_ROW_AT_FAULT):
             return f"{text}; {outcome}. Fix it, or use --batch 10000 to import the valid rows in parts"
         return f"{text}; {outcome}"
@@ -214,8 +250,9 @@ class Importer:
             raise UndefinedColumn(f'there is no column "{unknown}"; the file has {", ".join(names)}')
         types = dict(zip(names, self.look([self.type_named(declared.get(name)) for name in names]), strict=True))
         parts = [f"{quote_ident(name)} {declared.get(name) or types[name]}" for name in names]
-        if job.primary_key:
-            parts.append(f"PRIMARY KEY ({', '.join(map(quote_ident, job.primary_key))})")
+        self.types, self.key = types, job.primary_key or source.key_among(names)
+        if self.key:
+            parts.append(f"PRIMARY KEY ({', '.join(map(quote_ident, self.key))})")
         self.created = f"CREATE TABLE {job.name} ({', '.join(parts)})"
         if any(len(name.encode()) > MAX_NAME_BYTES for name in source.names) and not job.columns:
             self.notes.append(f"names of more than {MAX_NAME_BYTES} bytes are cut (--columns says others)")

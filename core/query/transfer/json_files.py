@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterator, Sequence
 from decimal import Decimal
 from typing import IO, TYPE_CHECKING, Any, NamedTuple, cast
 
-from phantomdb.core.query.errors import BadFileFormat, UndefinedColumn
+from phantomdb.core.errors import LimitExceeded
+from phantomdb.core.query.errors import BadFileFormat, CharacterNotInRepertoire, UndefinedColumn
 from phantomdb.core.query.transfer import json_spellings
 from phantomdb.core.query.transfer.files import Report, opened
 from phantomdb.core.query.transfer.values import Batch
@@ -63,13 +64,21 @@ def _is_whole(line: bytes) -> bool:
         try:
             msgspec.json.decode(data, type=dict[str, msgspec.Raw])
             return True
-        except msgspec.DecodeError:
+        except (msgspec.DecodeError, UnicodeDecodeError):
             pass
     return False
 
 
 def _strict(data: bytes) -> bytes:
-    return json_spellings.strict(data.decode("utf-8", "replace")).encode()
+    return json_spellings.strict(_text(data)).encode()
+
+
+def _text(data: bytes) -> str:
+    try:
+        return data.decode()
+    except UnicodeDecodeError as error:
+        before = data[max(0, error.start - 20):error.start].decode(errors="ignore")
+        raise CharacterNotInRepertoire(f"invalid byte sequence for encoding UTF8 after {before!r}") from None
 
 
 def _of_list(file: IO[bytes]) -> Iterator[Item]:
@@ -95,7 +104,7 @@ def _one_by_one(data: bytes) -> Iterator[Item]:
     """Reads objects that span lines, consecutive lists (as programs print the pages of a response), and lenient JSON,
     which is made strict when parsing fails."""
     import msgspec
-    text, at, line, is_strict = data.decode("utf-8", "replace"), 0, 1, False
+    text, at, line, is_strict = _text(data), 0, 1, False
     decoder, between = json.JSONDecoder(parse_constant=_refuse), re.compile(r"[\s,;\x1e]*+")
     while True:
         end = cast("re.Match[str]", between.match(text, at)).end()
@@ -132,6 +141,8 @@ def _decoded(decoder: msgspec.json.Decoder[dict[str, Any]], item: Item) -> dict[
             return decoder.decode(_strict(bytes(item.data)))
         except msgspec.DecodeError:
             raise BadFileFormat(f"{item.location}: {error}") from None
+    except RecursionError:
+        raise LimitExceeded(f"{item.location}: a value is nested too deeply") from None
 
 
 def batches(path: str, names: Sequence[str], report: Report | None = None, arrange: Arrange = iter) -> Iterator[Batch]:

@@ -15,9 +15,12 @@ from __future__ import annotations
 import csv
 import io
 import re
+import sys
 import tempfile
+import threading
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from itertools import islice
 from typing import NamedTuple
 
@@ -26,11 +29,14 @@ from phantomdb.core.query.transfer.spellings import day_first, month_first, with
 SAMPLE_BYTES = 1 << 18
 SAMPLE_ROWS = 200
 FOOTER_LINES = 10
+TITLE_LINES = 3                          # where nothing else tells a title from rows
 SEPARATORS = ",;\t|^~"
 NO_SEPARATOR = "\x1f"  # for a file with one column: ASCII's unit separator, which text does not contain
 _YEAR = re.compile(r"(1[89]|20|21)\d\d", re.ASCII)
+_DATUM = re.compile(r"0\d+|\d{1,2}:\d\d(:\d\d)?|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.ASCII)
 _FENCE = re.compile(r"\s*```\w*\s*")
 _TOTAL = re.compile(r"(grand |sub)?(total|sum|summe|gesamt|somme|totaal|totale|suma)\b", re.IGNORECASE)
+_limit_mutex = threading.Lock()
 
 
 class Marks(NamedTuple):
@@ -41,17 +47,18 @@ class Marks(NamedTuple):
     is_padded: bool
 
 
-def find_marks(text: str, delimiter: str | None, quote: str | None) -> Marks:
-    """`text`: whole lines from the beginning of a file, without the lines above the table."""
+def find_marks(text: str, delimiter: str | None, quote: str | None, folder: str | None = None) -> Marks:
+    """`text`: whole lines from the beginning of a file, without the lines above the table. `folder`: for a temporary
+    file."""
     if delimiter is None or quote is None:
-        sniffed_delimiter, sniffed_quote = _sniffed(text, delimiter, quote)
+        sniffed_delimiter, sniffed_quote = _sniffed(text, delimiter, quote, folder)
         delimiter, quote = delimiter or sniffed_delimiter, quote or sniffed_quote
     return Marks(delimiter, quote, _is_padded(text, delimiter))
 
 
-def _sniffed(text: str, delimiter: str | None, quote: str | None) -> tuple[str, str]:
+def _sniffed(text: str, delimiter: str | None, quote: str | None, folder: str | None) -> tuple[str, str]:
     import duckdb
-    with tempfile.NamedTemporaryFile() as file, duckdb.connect(config={"threads": 1}) as connection:
+    with tempfile.NamedTemporaryFile(dir=folder) as file, duckdb.connect(config={"threads": 1}) as connection:
         file.write(text.encode())
         file.flush()
         explicit = {"delim": delimiter, "quote": quote}
@@ -106,20 +113,27 @@ class Row(NamedTuple):
 
 
 def sample_rows(text: str, marks: Marks, has_escapes: bool) -> list[Row]:
-    """The first rows. An unclosed quote ends the sample; reading the whole file will report it."""
+    """The first rows. An unclosed quote takes the rest; reading the whole file will report it."""
     rows: list[Row] = []
     reader = csv.reader(io.StringIO(text, newline=""), delimiter=marks.delimiter, quotechar=marks.quote,
                         escapechar="\\" if has_escapes else None, skipinitialspace=marks.is_padded)
     before = 0
-    try:
-        for cells in reader:
+    with suppress(csv.Error), long_cells():
+        for cells in islice(reader, SAMPLE_ROWS):
             rows.append(Row([cell.strip() for cell in cells], before + 1, reader.line_num + 1))
             before = reader.line_num
-            if len(rows) == SAMPLE_ROWS:
-                break
-    except csv.Error:
-        pass
     return rows
+
+
+@contextmanager
+def long_cells() -> Iterator[None]:
+    """Lifts the limit of the csv module, which has one for the whole process."""
+    with _limit_mutex:
+        limit = csv.field_size_limit(sys.maxsize)
+        try:
+            yield
+        finally:
+            csv.field_size_limit(limit)
 
 
 def is_copy_text(text: str, marks: Marks) -> bool:
@@ -133,7 +147,8 @@ def quotes_all(text: str, marks: Marks) -> bool:
     reader = csv.reader(io.StringIO(text, newline=""), delimiter=marks.delimiter, quotechar=marks.quote,
                         quoting=csv.QUOTE_NONNUMERIC, skipinitialspace=marks.is_padded)
     try:
-        rows = list(islice(filter(None, reader), SAMPLE_ROWS))
+        with long_cells():
+            rows = list(islice(filter(None, reader), SAMPLE_ROWS))
     except (ValueError, csv.Error):                          # a word without quotes
         return False
     return len(rows) > 1 and all(cell.__class__ is str for cells in rows for cell in cells)
@@ -146,7 +161,7 @@ def filled(cells: Sequence[str]) -> int:
 
 def is_value(text: str) -> bool:
     """Whether it is a number or a date, and thus not a column name. A year may be a name."""
-    return not _YEAR.fullmatch(text) and any(
+    return len(text) < 100 and not _YEAR.fullmatch(text) and any(
         read(text) is not None for read in (with_point, with_comma, day_first, month_first))
 
 
@@ -173,7 +188,39 @@ def find_heading(rows: Sequence[Sequence[str]], delimiter: str = ",") -> Heading
     if before is not None and counts[before] == len(rows[before]) == usual - 1 > 1 and not any(
             map(is_value, rows[before])) and any(map(is_value, rows[top])):
         top = before                                         # R gives the column of row names no name
+    top = _first_of_table(rows, counts, top, usual)
     return Heading(top, bool(rows) and _has_names(rows[top], rows[top + 1:]), usual)
+
+
+def _first_of_table(rows: Sequence[Sequence[str]], counts: Sequence[int], top: int, width: int) -> int:
+    """`top`, if what stands above it is a title. But the first rows of a table may be shorter than the others, as when
+    a program has begun to write one more field. `counts`: the filled cells of each row; 0 for comments."""
+    above = [index for index in range(top) if counts[index]]
+    if not above:
+        return top
+    wide = [index for index in above if len(list(filter(None, rows[index]))) > 1]
+    numbered = [index for index in above if _is_datum(next(filter(None, rows[index])))]
+    has_names = _has_names(rows[top], rows[top + 1:])
+    is_header = has_names and any(is_value(cell) for cells in rows[top + 1:] for cell in cells)
+    is_apart = above[-1] < top - 1
+    if len(numbered) > 1 or (numbered and wide and numbered[0] > wide[0]):
+        is_title = False
+    elif is_header or (has_names and is_apart):              # unless it is the same header with fewer names
+        is_title = not (wide and wide[0] < above[-1] and set(filter(None, rows[wide[0]])) <= set(rows[top]))
+    elif wide:
+        is_title = len(wide) == 1 and (is_apart or (has_names and counts[wide[0]] < width - 1))
+    else:
+        is_title = not numbered and (is_apart or len(above) <= TITLE_LINES)
+    if is_title:
+        return top
+    first = min([*wide, *numbered], default=above[0])
+    has_name = first not in wide and first - 1 in above      # of a table that began with one column
+    return first - has_name
+
+
+def _is_datum(text: str) -> bool:
+    """Whether a row that begins with it is one of data."""
+    return is_value(text) or _DATUM.fullmatch(text) is not None
 
 
 def _is_comment(cells: Sequence[str], delimiter: str) -> bool:
@@ -206,7 +253,8 @@ def find_footer(text: str, delimiter: str) -> Footer | None:
     notes = 0
     for line in reversed(lines):
         cells = [cell for cell in line.split(delimiter) if cell.strip()]
-        if len(cells) > 1 or notes - 1 > FOOTER_LINES:
+        if len(cells) > 1 or notes - 1 > FOOTER_LINES or (cells and line.count(delimiter) and _is_datum(
+                cells[0].strip())):
             return None
         if _FENCE.fullmatch(line) and notes == 0 and "```" in line:
             notes += 1

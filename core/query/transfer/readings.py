@@ -12,7 +12,9 @@ from typing import Any, NamedTuple
 
 from phantomdb.core.query.errors import AmbiguousFile
 from phantomdb.core.query.transfer.discovery import NOT_A_NUMBER, NULL_WORDS, Column, first, texts_of, without_nulls
-from phantomdb.core.query.transfer.spellings import COMMA, DATES, DAY_FIRST, NUMBERS, POINT, Spelling
+from phantomdb.core.query.transfer.spellings import (
+    ADDRESS, COMMA, DATES, DAY_FIRST, NUMBERS, POINT, Spelling, is_grouped, taken_for,
+)
 from phantomdb.core.query.transfer.values import Batch
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NUMERIC, TEXT, Kind, Type
 
@@ -98,6 +100,8 @@ class TypedColumn(Column):
             return
         self.is_plain = False
         distinct = rest.unique().to_pylist()
+        if POINT in self.counts:
+            self.note_numbers(distinct)
         read = [{text: spelling.read(text) for text in distinct} for spelling in self.counts]
         for spelling, texts in zip(self.counts, read, strict=True):
             self.counts[spelling] += sum(text is not None for text in texts.values())
@@ -133,20 +137,37 @@ class Decision:
                  option: Callable[[str, str], str]) -> None:
         self.names, self.columns, self.hints, self.option = names, columns, hints, option
         self.notes: list[str] = []
+        self.others = {column: what for column in columns if (what := self.other_than_numbers(column))}
         self.decimal = self.decided(NUMBERS, hints.decimal)
         self.dates = self.decided(DATES, hints.dates)
         self.readings = [self.reading(name, column) for name, column in zip(names, columns, strict=True)]
         self.note_null_words()
 
+    def other_than_numbers(self, column: Column) -> str | None:
+        """Such a column is text. The user's option overrides that, and so does its type, unless it has addresses."""
+        if self.hints.decimal is not None or not column.numbers:
+            return None
+        if isinstance(column, TypedColumn):
+            return what if (what := taken_for(list(column.numbers))) == ADDRESS else None
+        is_spelled = column.plain_type() is TEXT and _spellings(column, NUMBERS)
+        return taken_for(list(column.numbers)) if is_spelled else None
+
     def decided(self, spellings: Sequence[Spelling], hint: str | None) -> Spelling | None:
         """The user's choice, or else the spelling on which all unambiguous columns agree. None: undecided."""
         if hint is not None:
             return next(spelling for spelling in spellings if spelling.value == hint)
-        certain = {only[0] for column in self.columns if len(only := _spellings(column, spellings)) == 1}
+        certain = {only[0] for column in self.columns
+                   if column not in self.others and len(only := _spellings(column, spellings)) == 1}
         return certain.pop() if len(certain) == 1 else None
 
     def reading(self, name: str, column: Column) -> Reading:
         nulls = tuple(column.nulls) if column.possible or isinstance(column, TypedColumn) else ()
+        if column in self.others:
+            if isinstance(column, TypedColumn):              # the cast refuses them
+                return Reading(column.target, None, nulls)
+            self.notes.append(f'column {name} is text: "{next(iter(column.numbers))}" may be {self.others[column]} '
+                              f"({self.option('decimal', _spellings(column, NUMBERS)[0].value)} reads numbers)")
+            return Reading(TEXT)
         if isinstance(column, TypedColumn):
             spellings = DATES if column.target.kind in _DATED else NUMBERS
             if column.is_plain or (not column.differing and not _spellings(column, spellings)):
@@ -195,6 +216,8 @@ class Decision:
             return decided
         differing = column.differing.get(possible[0].option)
         if len(possible) == 1 or differing is None:
+            if spellings is NUMBERS:
+                self.note_marks(name, column, possible[0])
             return possible[0]
         one, other = possible
         if decided is None and spellings is NUMBERS and self.hints.delimiter == ",":
@@ -211,6 +234,17 @@ class Decision:
             self.notes.append(f'column {name}: "{differing.text}" is read with {decided.words} '
                               f"({self.option(against.option, against.value)} says otherwise)")
         return decided
+
+    def note_marks(self, name: str, column: Column, spelling: Spelling) -> None:
+        """Marks in whole numbers may separate the items of a list. So may a comma in a file whose cells are separated
+        by commas. Only a fraction behind them shows that they belong to numbers."""
+        grouped = next((text for text in column.numbers if is_grouped(text, spelling)), None)
+        if any("." in (spelling.read(text) or "") for text in column.numbers):
+            is_odd = spelling is COMMA and self.hints.delimiter == ","
+            grouped = next((text for text in column.numbers if "," in text), None) if is_odd else None
+        if grouped is not None:
+            way = "" if isinstance(column, TypedColumn) else f" ({self.option('type', f'{name}=text')} keeps it)"
+            self.notes.append(f'column {name}: "{grouped}" is read as the number {spelling.read(grouped)}{way}')
 
     def note_null_words(self) -> None:
         """Adds a note for each word that is read as NULL."""

@@ -23,8 +23,8 @@ from typing import IO, TYPE_CHECKING, Any, NamedTuple, cast
 
 from phantomdb.core.query.errors import BadFileFormat, CharacterNotInRepertoire
 from phantomdb.core.query.transfer.drawn_tables import as_cells
-from phantomdb.core.query.transfer.encodings import guessed
-from phantomdb.core.query.transfer.files import BLOCK_BYTES, encoding_named, opened
+from phantomdb.core.query.transfer.encodings import MARKS, guessed, wide_encoding
+from phantomdb.core.query.transfer.files import BLOCK_BYTES, encoding_named, nesting_checked, opened
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -34,7 +34,7 @@ SUFFIXES = {".csv": "csv", ".tsv": "csv", ".tab": "csv", ".txt": "csv", ".jsonl"
             ".json": "jsonl", ".geojson": "jsonl", ".js": "jsonl", ".parquet": "parquet", ".arrow": "arrow",
             ".feather": "arrow", ".ipc": "arrow", ".xlsx": "excel", ".xlsm": "excel", ".xlsb": "excel",
             ".xls": "excel", ".ods": "excel", ".sql": "sql"}
-TEXTS = ("csv", "jsonl", "sql")
+TEXTS = ("csv", "jsonl", "sql", "text")
 _PACKED: Mapping[bytes, str] = {b"\x1f\x8b": "gzip", b"BZh": "bz2", b"\xfd7zXZ\0": "xz", b"\x28\xb5\x2f\xfd": "zstd",
                                 b"\x04\x22\x4d\x18": "lz4"}
 _KINDS: Mapping[bytes, str] = {b"PAR1": "parquet", b"ARROW1": "arrow", b"SQLite format 3\0": "sqlite",
@@ -44,11 +44,10 @@ _OTHERS: Mapping[bytes, str] = {
     b"PGDMP": "an archive of pg_dump: make a script of it first (pg_restore -f shop.sql FILE)",
     b"%PDF": "a PDF document, in which nothing says where a table is",
     b"Rar!": "a RAR archive: unpack it first", b"7z\xbc\xaf": "a 7z archive: unpack it first"}
-_MARKS = ((codecs.BOM_UTF8, "utf-8"), (codecs.BOM_UTF32_LE, "utf-32"), (codecs.BOM_UTF32_BE, "utf-32"),
-          (codecs.BOM_UTF16_LE, "utf-16"), (codecs.BOM_UTF16_BE, "utf-16"))
 _CONTROLS = re.compile(rb"[\0-\x08\x0e-\x1a\x1c-\x1f]")
 _DAMAGED = (OSError, EOFError, ValueError, zlib.error, lzma.LZMAError, zipfile.BadZipFile)
 _ESCAPED = re.compile(rb'[^\\]\\"[^,;\t|\r\n"]')
+_CLIENT_ENCODING = re.compile(rb"^SET client_encoding = '(LATIN\d+|WIN\d+)';", re.MULTILINE)       # of pg_dump
 NewFile = Callable[[], tuple[IO[bytes], str]]
 GUESSED_FROM = 1 << 16                   # bytes of lines that are not ASCII
 
@@ -61,6 +60,7 @@ class Recognized(NamedTuple):
     name: str
     notes: list[str]
     has_escapes: bool                    # quotes inside cells are escaped with a backslash
+    folder: str | None                   # for temporary files
 
 
 @contextmanager
@@ -75,11 +75,14 @@ def recognized(path: str, name: str, kind: str | None, encoding: str | None, opt
             head = file.read(4096)
         kind = kind or _kind(head, name)
         has_escapes = False
+        if kind == "sql" and encoding is None and (declared := _CLIENT_ENCODING.search(head)):
+            encoding = declared[1].decode()
         if kind in TEXTS:
             path, has_escapes = _plain_text(path, head, encoding, new_file, notes, option)
         if kind == "csv":
             path = _without_lines(_without_end(path, new_file), new_file)
-        yield Recognized(path, kind, name, notes, has_escapes)
+        with nesting_checked():
+            yield Recognized(path, kind, name, notes, has_escapes, folder)
 
 
 def kind_of(path: str, name: str) -> str:
@@ -195,7 +198,7 @@ def _kind(head: bytes, name: str) -> str:
 
 def _is_wide(head: bytes) -> bool:
     """UTF-16 and UTF-32."""
-    return head.startswith(tuple(bom for bom, _ in _MARKS)) or _without_mark(head) is not None
+    return head.startswith(tuple(bom for bom, _ in MARKS)) or wide_encoding(head) is not None
 
 
 def _start(head: bytes) -> str:
@@ -208,8 +211,8 @@ def _start(head: bytes) -> str:
 def _plain_text(path: str, head: bytes, encoding: str | None, new_file: NewFile, notes: list[str],
                 option: Callable[[str, str], str]) -> tuple[str, bool]:
     """(the path of the text in UTF-8, whether quotes are escaped with backslashes)"""
-    mark = next((name for bom, name in _MARKS if head.startswith(bom)), None)
-    actual = mark or (None if encoding is None else encoding_named(encoding, is_any=True)) or _without_mark(head)
+    mark = next((name for bom, name in MARKS if head.startswith(bom)), None)
+    actual = mark or (None if encoding is None else encoding_named(encoding, is_any=True)) or wide_encoding(head)
     if actual in (None, "utf-8"):
         survey = _Survey(path, is_declared=actual is not None)
         if survey.is_utf8:
@@ -266,16 +269,6 @@ def _without_lines(path: str, new_file: NewFile) -> str:
 
 def _display_name(encoding: str) -> str:
     return encoding.replace("cp125", "Windows-125")
-
-
-def _without_mark(head: bytes) -> str | None:
-    """UTF-16 of mostly Latin text has a zero in every second byte."""
-    if b"\0" not in head:
-        return None
-    even, odd = head[::2].count(0), head[1::2].count(0)
-    if max(even, odd) > 0.3 * len(head) / 2 and min(even, odd) < 0.05 * len(head):
-        return "utf-16-le" if odd > even else "utf-16-be"
-    return None
 
 
 class _Survey:

@@ -13,23 +13,25 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
-from functools import partial
+from functools import cached_property, partial
 from typing import IO, Any
 from urllib.parse import quote
 
 from phantomdb.core.query.errors import AmbiguousFile, BadFileFormat, InvalidParameterValue
 from phantomdb.core.query.transfer import columnar_files, csv_files, files, json_files, layouts
 from phantomdb.core.query.transfer.batches import batches_of, header_of
+from phantomdb.core.query.transfer.column_names import names_of_columns
 from phantomdb.core.query.transfer.discovery import NULL_WORDS, Column
 from phantomdb.core.query.transfer.files import FileFormat, Report, location_of, opened, spooled
 from phantomdb.core.query.transfer.json_layouts import Layout, find_layout
 from phantomdb.core.query.transfer.readings import Decision, Hints, Reading, TypedColumn, read_batches
 from phantomdb.core.query.transfer.recognition import Recognized, recognized
 from phantomdb.core.query.transfer.values import Batch, column_type
-from phantomdb.core.values import BYTES, Type
+from phantomdb.core.values import Type
 
 KINDS = ("csv", "jsonl", "parquet", "arrow", "excel", "text")
 TAIL_BYTES = 1 << 16                     # searched for a footer
+SAMPLED_ROWS, SAMPLED_BYTES = 3, 16 << 20        # a sample has that many rows, or one if they are larger than that
 Option = Callable[[str, str], str]
 
 
@@ -101,13 +103,22 @@ class SourceFile:
     """A file whose format is known. `names`: as in the file, stripped of blanks; empty for columns without a name.
     `is_named`: whether the file has names at all."""
 
-    names: list[str]
     is_named = True
+    is_extended = False                  # it is Extended JSON, which has documents
+    table = ""                           # of a SQLite database
 
     def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
         self.path, self.kind, self.form, self.option = detected.path, detected.kind, form, option
         self.notes = list(detected.notes)
         self.readings: list[Reading] = []
+
+    @cached_property
+    def names(self) -> list[str]:
+        raise NotImplementedError
+
+    def key_among(self, columns: Sequence[str]) -> Sequence[str]:
+        """The primary key that the file declares, if these columns have it."""
+        return ()
 
     def rows(self, report: Report | None) -> Iterator[Batch]:
         """The rows with all columns, unconverted."""
@@ -155,18 +166,7 @@ class _Csv(SourceFile):
     def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
         super().__init__(detected, form, option)
         self.empty_rows = self.empty_end = 0                 # empty rows skipped: in all, and below the table
-        with opened(self.path) as file:
-            data = file.read(layouts.SAMPLE_BYTES).removeprefix(b"\xef\xbb\xbf")
-            is_whole = not file.read(1)
-        text = data.decode("utf-8", "replace")
-        if not is_whole and "\n" in text:
-            text = text[:text.rindex("\n") + 1]
-        above, delimiter = form.skip or 0, form.delimiter
-        text = "".join(layouts.lines_of(text)[above:]) if above else text
-        if text[:4].lower() == "sep=" and text[5:6] in ("\r", "\n"):
-            delimiter, above, text = delimiter or text[4], above + 1, text[5:].lstrip("\r").removeprefix("\n")
-        marks = layouts.find_marks(text, delimiter, form.quote)
-        rows = layouts.sample_rows(text, marks, detected.has_escapes)
+        text, above, marks, rows = self.sample(detected)
         heading = layouts.find_heading([row.cells for row in rows], marks.delimiter)
         top = heading.top if form.skip is None else next((index for index, row in enumerate(rows) if row.cells), 0)
         self.is_named = heading.has_names if form.header is None else form.header
@@ -194,6 +194,27 @@ class _Csv(SourceFile):
         if rows and not self.is_named and form.header is None:
             self.notes.append(f"line {self.file_format.first_line} is taken for a row, not for names "
                               f"({option('header', 'yes')} says otherwise)")
+
+    def sample(self, detected: Recognized) -> tuple[str, int, layouts.Marks, list[layouts.Row]]:
+        """(the beginning of the file, the lines above that, its marks, its rows). It grows for long rows."""
+        size = layouts.SAMPLE_BYTES
+        while True:
+            with opened(self.path) as file:
+                text = file.read(size).removeprefix(b"\xef\xbb\xbf").decode("utf-8", "replace")
+                is_whole = not file.read(1)
+            if not is_whole and "\n" in text:
+                text = text[:text.rindex("\n") + 1]
+            above, delimiter = self.form.skip or 0, self.form.delimiter
+            text = "".join(layouts.lines_of(text)[above:]) if above else text
+            if text[:4].lower() == "sep=" and text[5:6] in ("\r", "\n"):
+                delimiter, above, text = delimiter or text[4], above + 1, text[5:].lstrip("\r").removeprefix("\n")
+            marks = layouts.find_marks(text, delimiter, self.form.quote, detected.folder)
+            rows = layouts.sample_rows(text, marks, detected.has_escapes)
+            if is_whole:
+                return text, above, marks, rows
+            if len(rows) > (SAMPLED_ROWS if size < SAMPLED_BYTES else 1):
+                return text, above, marks, rows[:-1]         # the last may be cut
+            size *= 8
 
     def names_of(self, rows: Sequence[layouts.Row], top: int, heading: layouts.Heading, has_quoted_rows: bool
                  ) -> list[str]:
@@ -255,8 +276,7 @@ class _Text(SourceFile):
     def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
         super().__init__(detected, form, option)
         self.file_format = FileFormat(
-            "text", form.delimiter or "\t", "\\N" if form.null is None else form.null, has_header=bool(form.header),
-            encoding=files.encoding_named(form.encoding or "utf-8"))
+            "text", form.delimiter or "\t", "\\N" if form.null is None else form.null, has_header=bool(form.header))
         header = header_of(self.path, self.file_format)
         self.is_named = bool(form.header)
         self.names = header if self.is_named else [""] * len(header)
@@ -269,16 +289,24 @@ class _Text(SourceFile):
 class _Json(SourceFile):
     def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
         super().__init__(detected, form, option)
-        # In JSON lines, a file with a single object is still one row.
-        layout = Layout(iter) if detected.name.lower().endswith((".jsonl", ".ndjson")) else find_layout(
-            partial(json_files.items, self.path), form.header, form.sheet, option)
-        self.arrange = layout.arrange
-        self.names = json_files.names_of(self.path, self.arrange)
+        self.is_lines = detected.name.lower().endswith((".jsonl", ".ndjson"))    # then a single object is one row
+        self.is_extended = json_files.is_extended(self.path)
+
+    @cached_property
+    def layout(self) -> Layout:
+        """Found only for a table: a collection takes the objects as they are."""
+        layout = Layout(iter) if self.is_lines else find_layout(
+            partial(json_files.items, self.path), self.form.header, self.form.sheet, self.option)
         if layout.note:
             self.notes.append(layout.note)
+        return layout
+
+    @cached_property
+    def names(self) -> list[str]:
+        return json_files.names_of(self.path, self.layout.arrange)
 
     def rows(self, report: Report | None) -> Iterator[Batch]:
-        return json_files.batches(self.path, self.names, report, self.arrange)
+        return json_files.batches(self.path, self.names, report, self.layout.arrange)
 
 
 class _Columnar(SourceFile):
@@ -352,14 +380,33 @@ class _Sqlite(SourceFile):
         if form.sheet is not None and form.sheet not in tables:
             raise BadFileFormat(f'the database has no table "{form.sheet}"; it has {", ".join(tables)}')
         self.table = form.sheet or tables[0]
-        self.names, self.with_bytes = sqlite_files.columns_of(self.path, self.table)
+        self.columns = sqlite_files.columns_of(self.path, self.table)
+        self.names = [column.name for column in self.columns]
+        self.types: list[Type] = []
+
+    def key_among(self, columns: Sequence[str]) -> Sequence[str]:
+        names = names_of_columns(self.names)
+        key = sorted((column.place_in_key, name, column.has_nulls)
+                     for column, name in zip(self.columns, names, strict=True) if column.place_in_key)
+        if any(has_nulls or name not in columns for _, name, has_nulls in key):
+            self.notes.append(f"{self.table}: the primary key is not kept: a column of it has NULL, or is not read")
+            return ()
+        return [name for _, name, _ in key]
 
     def rows(self, report: Report | None) -> Iterator[Batch]:
-        return self.files.batches(self.path, self.table, self.names)
+        return self.files.batches(self.path, self.table, self.names, self.types)
 
     def look(self, report: Report | None = None, targets: Sequence[Type | None] | None = None) -> list[Type]:
-        return [BYTES if position in self.with_bytes else type_
-                for position, type_ in enumerate(super().look(report, targets))]
+        """A column has the type that it is declared with if its values fit that, which SQLite does not enforce."""
+        known = [target or column.certain_type
+                 for target, column in zip(targets or [None] * len(self.names), self.columns, strict=True)]
+        found = super().look(report, known)
+        self.types = [certain or column.type_for(type_)
+                      for certain, column, type_ in zip(known, self.columns, found, strict=True)]
+        self.notes += [f"{self.table}.{column.name} is {type_}: not all of its values are {column.declared}"
+                       for certain, column, type_ in zip(known, self.columns, self.types, strict=True)
+                       if not certain and not column.is_kept_by(type_)]
+        return self.types
 
 
 _SOURCES: dict[str, Callable[[Recognized, Form, Option], SourceFile]] = {

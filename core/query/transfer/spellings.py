@@ -11,7 +11,7 @@ from __future__ import annotations
 import datetime
 import re
 import unicodedata
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 SPACES = " \u00a0\u202f\u2009"
@@ -22,10 +22,10 @@ _CODE = re.compile(r"\d+[eE]\d+", re.ASCII)     # 20E3 is a code: programs write
 
 
 def _number(thousands: str, point: str) -> re.Pattern[str]:
-    """A pattern for numbers whose digits may be grouped in threes (1,234,567) or in twos (12,34,567)."""
-    groups = "|".join(rf"[1-9]\d{{0,2}}(?:{re.escape(mark)}\d{{2,3}})*{re.escape(mark)}\d{{3}}"
-                      for mark in (thousands, *SPACES, "'", "\u2019"))
-    return re.compile(rf"[-\u2212]?(?:{groups}|0|[1-9]\d*)?(?:{re.escape(point)}\d*)?{_EXPONENT}", re.ASCII)
+    """A pattern for numbers whose digits may be grouped in threes (1,234,567), or in twos as in India (12,34,567)."""
+    groups = [rf"[1-9]\d{{0,2}}(?:{re.escape(mark)}\d{{3}})+" for mark in (thousands, *SPACES, "'", "\u2019")]
+    groups += [r"[1-9]\d?(?:,\d\d)+,\d{3}"] if thousands == "," else []
+    return re.compile(rf"[-+\u2212]?(?:{'|'.join(groups)}|0|[1-9]\d*)?(?:{re.escape(point)}\d*)?{_EXPONENT}", re.ASCII)
 
 
 _WITH_POINT, _WITH_COMMA = _number(",", "."), _number(".", ",")
@@ -50,7 +50,7 @@ def with_point(text: str) -> str | None:
     text = _signed(text)
     if not _WITH_POINT.fullmatch(text) or not _HAS_DIGIT.search(text) or _CODE.fullmatch(text):
         return None
-    return text.translate(_MINUS).translate(_SEPARATORS).replace(",", "")
+    return text.translate(_MINUS).translate(_SEPARATORS).replace(",", "").removeprefix("+")
 
 
 def with_comma(text: str) -> str | None:
@@ -58,7 +58,34 @@ def with_comma(text: str) -> str | None:
     text = _signed(text)
     if not _WITH_COMMA.fullmatch(text) or not _HAS_DIGIT.search(text) or _CODE.fullmatch(text):
         return None
-    return text.translate(_MINUS).translate(_SEPARATORS).replace(".", "").replace(",", ".")
+    return text.translate(_MINUS).translate(_SEPARATORS).replace(".", "").replace(",", ".").removeprefix("+")
+
+
+ADDRESS = "an address"
+_ADDRESS = re.compile(r"(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.|$)){4}", re.ASCII)
+_LIST = re.compile(r"[1-9]\d\d(?:[,. ][1-9]\d\d)*", re.ASCII)
+_PHONE = re.compile(r"\+(?:\d[ .]?){7,}\d", re.ASCII)
+
+
+def taken_for(texts: Sequence[str]) -> str | None:
+    """What the texts of a column are more likely to be, though each can be read as a number; None: numbers."""
+    texts = [text.strip() for text in texts]
+    if any(map(_ADDRESS.fullmatch, texts)) and all(_ADDRESS.fullmatch(text) or text.isdecimal() for text in texts):
+        return ADDRESS
+    if all(map(_LIST.fullmatch, texts)) and any(len(text) > len("123,456") for text in texts):
+        return "a list or a code"
+    signed = [text for text in texts if text.startswith("+")]
+    is_counted = any(text[:1] in "-\u2212" or text == "0" or "," in text or "." in text for text in texts)
+    if signed and (not is_counted or all(_PHONE.fullmatch(text) and not re.search(r"\.\d\d?$", text)
+                                         for text in signed)):
+        return "a phone number or another code with a sign"
+    return None
+
+
+def is_grouped(text: str, spelling: Spelling) -> bool:
+    """Whether the spelling drops marks between the digits of a whole number."""
+    read = spelling.read(text)
+    return read is not None and "." not in read and not text.strip(SPACES + "()+-\u2212").isdecimal()
 
 
 _MONTHS = {name: number for number, name in enumerate(

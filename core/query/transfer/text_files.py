@@ -5,6 +5,7 @@ errors.
 """
 from __future__ import annotations
 
+import codecs
 import re
 from collections.abc import Iterator, Sequence
 from functools import partial
@@ -55,6 +56,8 @@ class TextFile:
                     return
 
     def block(self, block: bytes) -> Iterator[Batch]:
+        if self.line == 1:
+            block = block.removeprefix(codecs.BOM_UTF8)
         if self.form.encoding != "utf-8":
             try:
                 block = block.decode(self.form.encoding).encode()

@@ -20,10 +20,11 @@ from phantomdb.core.query.values.casts import caster
 from phantomdb.core.query.values.dynamic_types import type_of
 from phantomdb.core.query.errors import DatatypeMismatch, FeatureNotSupported, QueryError
 from phantomdb.core.query.values.coercion import Context, can_cast
+from phantomdb.core.query.values.parameters import own_value
 from phantomdb.core.query.vector.values import arrow_type, to_python
 from phantomdb.core.values import (
-    BIGINT, BOOL, BYTES, DATE, DOUBLE, INT, INTERVAL, JSON, NULL, REAL, SMALLINT, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ,
-    UUID_TYPE, Kind, Type, array, decimal,
+    BIGINT, BOOL, BYTES, DATE, DOUBLE, INT, INTERVAL, JSON, NULL, NUMERIC, REAL, SMALLINT, TEXT, TIME, TIMESTAMP,
+    TIMESTAMPTZ, UUID_TYPE, Kind, Type, array, decimal,
 )
 
 if TYPE_CHECKING:
@@ -66,8 +67,7 @@ def values_of(column: Any, target: Type, locate: Callable[[int], str]) -> list[A
         column = pa.array(column, pa.string())               # texts are read faster there
     column = _plain(column)
     if target.kind is Kind.JSON and _is_nested(column.type):
-        return [None if value is None else read_json(write_json(value))
-                for value in column.to_pylist(maps_as_pydicts="strict")]
+        return _documents(column)
     source = source_type(column.type)
     if source.kind is Kind.TEXT and target.kind is not Kind.TEXT:
         read = _read_by_arrow(column, target)
@@ -77,7 +77,7 @@ def values_of(column: Any, target: Type, locate: Callable[[int], str]) -> list[A
         read = _number_by_arrow(column, target)
         if read is not None:
             column, source = read, target
-    if source.kind is not Kind.TEXT and not can_cast(source, target, Context.ASSIGNMENT):
+    if TEXT not in (source, source.element) and not can_cast(source, target, Context.ASSIGNMENT):
         raise DatatypeMismatch(f"a column is of type {target} but the data is of type {source}")
     convert = caster(source, target, False)
     if source == target or _fits(column, source, target):
@@ -144,7 +144,28 @@ def _as_document(value: Any) -> Any:
 
 def _is_nested(kind: pa.DataType) -> bool:
     import pyarrow as pa
-    return bool(pa.types.is_struct(kind) or pa.types.is_list(kind) or pa.types.is_map(kind))
+    return bool(pa.types.is_struct(kind) or pa.types.is_map(kind) or _is_list(kind))
+
+
+def _is_list(kind: pa.DataType) -> bool:
+    import pyarrow as pa
+    return isinstance(kind, pa.ListType | pa.LargeListType | pa.FixedSizeListType | pa.ListViewType
+                      | pa.LargeListViewType) and not pa.types.is_map(kind)
+
+
+def _documents(column: pa.Array) -> list[Any]:
+    """Nested data as JSON."""
+    def plain(value: Any) -> Any:
+        if isinstance(value, dict):
+            return {key if isinstance(key, str) else write_json(plain(key)).strip('"'): plain(item)
+                    for key, item in value.items()}
+        return [plain(item) for item in value] if isinstance(value, list) else own_value(value)
+
+    try:
+        values = column.to_pylist(maps_as_pydicts="strict")
+    except (KeyError, ValueError) as error:
+        raise DatatypeMismatch(f"JSON cannot hold the data: {error.args[0]}") from None
+    return [None if value is None else read_json(write_json(plain(value))) for value in values]
 
 
 def _fits(column: pa.Array, source: Type, target: Type) -> bool:
@@ -215,6 +236,7 @@ def _short_decimals(column: pa.Array, type_: Type) -> list[Any]:
 def _plain(column: Any) -> pa.Array:
     """One array, without dictionaries and views; uuids and JSON are text."""
     import pyarrow as pa
+    import pyarrow.compute as pc
     if isinstance(column, pa.ChunkedArray):
         column = column.combine_chunks()
         if isinstance(column, pa.ChunkedArray):
@@ -245,9 +267,31 @@ def _plain(column: Any) -> pa.Array:
         return column.cast(wide)
     if pa.types.is_float16(kind):
         return column.cast(pa.float32())
-    if pa.types.is_large_list(kind) or pa.types.is_fixed_size_list(kind):
-        return column.cast(pa.list_(kind.value_type))
+    if pa.types.is_duration(kind):
+        return _intervals(column)
+    if pa.types.is_decimal(kind) and (kind.bit_width != 128 or kind.scale < 0):
+        digits = kind.precision - min(kind.scale, 0)
+        return column.cast(pa.decimal128(digits, max(kind.scale, 0)) if digits <= 38 else pa.string())
+    if pa.types.is_run_end_encoded(kind):
+        return _plain(pc.run_end_decode(column))
+    if _is_list(kind) and not _is_nested(kind.value_type):
+        ends = pc.cumulative_sum(pc.list_value_length(column).fill_null(0).cast(pa.int32()))
+        return pa.ListArray.from_arrays(pa.concat_arrays([pa.array([0], pa.int32()), ends]), _plain(column.flatten()),
+                                        mask=column.is_null())
     return column
+
+
+def _intervals(column: pa.Array) -> pa.Array:
+    """Spans of time as days and the rest, both with the sign of the whole."""
+    import pyarrow as pa
+    unit = {"s": 10**9, "ms": 10**6, "us": 10**3, "ns": 1}[column.type.unit]
+
+    def parts(count: int) -> tuple[int, int, int]:
+        days, rest = divmod(abs(count) * unit // 1000, 86_400_000_000)
+        return (0, days, rest * 1000) if count >= 0 else (0, -days, -rest * 1000)
+
+    return pa.array([None if count is None else parts(count) for count in column.cast(pa.int64()).to_pylist()],
+                    pa.month_day_nano_interval())
 
 
 def source_type(kind: pa.DataType) -> Type:
@@ -283,12 +327,16 @@ def column_type(kind: pa.DataType) -> Type:
     import pyarrow as pa
     if isinstance(kind, pa.BaseExtensionType) and kind.extension_name in _EXTENSIONS:
         return _EXTENSIONS[kind.extension_name]
-    plain = _plain(pa.array([], kind)).type
+    plain = _plain(pa.nulls(0, kind)).type
     if plain == pa.null():
         return TEXT
     if pa.types.is_struct(plain) or pa.types.is_map(plain) or (
-            pa.types.is_list(plain) and _is_nested(plain.value_type)):
+            _is_list(plain) and _is_nested(plain.value_type)):
         return JSON
+    if pa.types.is_decimal(kind) and plain == pa.string():
+        return NUMERIC
+    if _is_list(kind):
+        return array(column_type(kind.value_type))
     return source_type(plain)
 
 

@@ -129,9 +129,8 @@ class FileCalls:
 
     def call_export(self, what: str, form: dict[str, Any]) -> Answer:
         """A table or a query, as `phantomdb export`."""
-        from phantomdb.core.query.transfer.export import write
+        from phantomdb.core.query.transfer.export import write_named
         from phantomdb.core.query.transfer.files import FileFormat
-        from phantomdb.core.query.transfer.names import selection
         sql = self._frontend("sql")
         with self._written() as (number, file):
-            return Copied(sql.stream(selection(sql, what), lambda rows: write(rows, file, FileFormat(**form))), number)
+            return Copied(write_named(sql, what, file, FileFormat(**form)), number)

@@ -1,0 +1,24 @@
+"""Opens a script of SQL, however it is compressed and encoded."""
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from typing import TextIO
+
+from phantomdb.core.query.transfer.files import opened, spooled
+from phantomdb.core.query.transfer.recognition import recognized
+
+
+@contextmanager
+def opened_script(path: str, encoding: str | None = None) -> Iterator[tuple[TextIO, list[str]]]:
+    """(its text, what was guessed). BadFileFormat, CharacterNotInRepertoire, FileMissing."""
+    with ExitStack() as stack:
+        if not os.path.isfile(path):                         # a pipe can be read only once
+            path = stack.enter_context(spooled(stack.enter_context(opened(path))))
+        source = stack.enter_context(recognized(path, "", "sql", encoding, _option))
+        yield stack.enter_context(open(source.path, encoding="utf-8-sig", newline="")), source.notes
+
+
+def _option(name: str, value: str) -> str:
+    return f"phantomdb import --{name} {value}"

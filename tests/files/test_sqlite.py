@@ -1,0 +1,98 @@
+"""An application that moves from SQLite finds its schema, or is told what is missing."""
+from __future__ import annotations
+
+import datetime
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+from decimal import Decimal
+from pathlib import Path
+from typing import Any
+
+import pytest
+from typer.testing import CliRunner
+
+import phantomdb
+from phantomdb.cli.app import app
+from phantomdb.core.query.errors import QueryError
+
+SCRIPT = """
+CREATE TABLE book (id integer PRIMARY KEY AUTOINCREMENT, author_id integer REFERENCES Author ON DELETE CASCADE,
+    [Title] varchar(3) NOT NULL DEFAULT "none" CHECK (length([Title]) > 0), -- CHECK (0)
+    price decimal(8, 2) DEFAULT -1.5, sold boolean DEFAULT 0 CHECK (sold IN (0, 1)), more json DEFAULT '{}',
+    made datetime DEFAULT CURRENT_TIMESTAMP, day text DEFAULT (date('now')), raw blob DEFAULT x'00',
+    CONSTRAINT cheap CHECK (price < 100 OR `Title` LIKE 'x%'));
+CREATE TABLE Author (id integer PRIMARY KEY, mail text COLLATE NOCASE UNIQUE, code text CHECK (code GLOB 'a*'),
+    best integer, odd integer, twice AS (id * 2),
+    FOREIGN KEY (best) REFERENCES book (id) DEFERRABLE INITIALLY DEFERRED);
+CREATE TABLE loan (book integer REFERENCES book, day date, n integer DEFAULT (random()), PRIMARY KEY (day, book));
+CREATE TABLE loose (name text PRIMARY KEY);
+CREATE UNIQUE INDEX unsold ON book (lower(title) DESC, author_id) WHERE sold == 0;
+CREATE INDEX by_price ON book (price);
+CREATE VIEW titles AS SELECT title FROM book;
+CREATE TRIGGER gone AFTER DELETE ON book BEGIN SELECT 1; END;
+INSERT INTO Author (mail, odd) VALUES ('A@x', 1), ('b@x', 'many');
+INSERT INTO book VALUES (1, 1, 'long title', 9.5, 1, '{"a": 1}', '2024-01-31', '2024-01-31', 'ab');
+INSERT INTO book (id) VALUES (7); DELETE FROM book WHERE id = 7;
+INSERT INTO loan VALUES (99, '2024-01-31', 1); INSERT INTO loose VALUES (NULL);
+"""
+
+
+@pytest.fixture(scope="module", params=[phantomdb.open, phantomdb.connect])
+def moved(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Any, str]]:
+    folder = tmp_path_factory.mktemp("sqlite")
+    with closing(sqlite3.connect(folder / "old.db")) as old:
+        old.executescript(SCRIPT)
+    with request.param(folder / "new") as db:
+        done = CliRunner().invoke(app, ["import", str(folder / "new"), str(folder / "old.db")])
+        assert done.exit_code == 0, (done.output, done.exception)
+        yield db, done.output
+
+
+def test_types_and_defaults(moved: tuple[Any, str]) -> None:
+    db, _ = moved
+    assert db.sql("TABLE book").fetchall() == [
+        (1, 1, "long title", Decimal("9.5"), True, {"a": 1}, datetime.datetime(2024, 1, 31), "2024-01-31", b"ab")]
+    assert db.sql("SELECT odd, twice FROM author").fetchall() == [("1", 2), ("many", 4)]
+    with db.transaction() as txn:
+        assert txn.sql("INSERT INTO book DEFAULT VALUES RETURNING id, title, price, sold, more, "
+                       "made::date::text = day, raw").fetchall() == [
+            (8, "none", Decimal("-1.5"), False, {}, True, b"\0")]
+        txn.sql("INSERT INTO author (best) VALUES (50); DELETE FROM author")
+        assert txn.sql("SELECT id FROM book").fetchall() == [(8,)]
+        txn.rollback()
+    assert db.graphql("{ book { author { mail } } }").data == {"book": [{"author": {"mail": "A@x"}}]}
+    assert db.sql("SELECT count(*) FROM pg_indexes WHERE indexname = 'by_price'").scalar() == 1
+
+
+@pytest.mark.parametrize(("statement", "sqlstate"), [
+    ("book (id, title) VALUES (20, NULL)", "23502"), ("book (id, title) VALUES (20, '')", "23514"),
+    ("book (id, price) VALUES (20, 100)", "23514"), ("book (id, author_id) VALUES (20, 5)", "23503"),
+    ("book (id, title, author_id) VALUES (20, 'a', 1), (21, 'A', 1)", "23505"),
+    ("author (mail) VALUES ('a@X')", "23505"),
+    ("author (best) VALUES (50)", "23503"), ("loan VALUES (98, '2024-01-31')", "23503"),
+    ("loan VALUES (1, '2024-01-31'), (1, '2024-01-31')", "23505")])
+def test_constraints(moved: tuple[Any, str], statement: str, sqlstate: str) -> None:
+    with pytest.raises(QueryError) as raised:
+        moved[0].sql(f"INSERT INTO {statement}")
+    assert raised.value.sqlstate == sqlstate
+
+
+def test_it_says_what_it_could_not_keep(moved: tuple[Any, str]) -> None:
+    notes = [line for line in moved[1].splitlines() if line.startswith("note:")]
+    for words in ("GLOB", "Author.odd is text", "Author.twice", "NOCASE", "of loan holds for new rows only", "titles",
+                  "gone", "loose: the primary key is not kept"):
+        assert any(words in note for note in notes), (words, notes)
+    assert len(notes) <= 9, notes
+
+
+def test_one_table_under_another_name_inside_a_transaction(load: Any, tmp_path: Path) -> None:
+    with closing(sqlite3.connect(tmp_path / "old.db")) as old:
+        old.executescript("CREATE TABLE node (id integer PRIMARY KEY, up REFERENCES node, n CHECK (typeof(n) <> ''));"
+                          "INSERT INTO node VALUES (1, 1, 0)")
+    load.db.sql("BEGIN")
+    assert load((tmp_path / "old.db").read_bytes(), "copy.db") == [(1, 1, 0)]
+    load.db.sql("COMMIT")
+    assert "typeof" in load.notes
+    with pytest.raises(QueryError, match="foreign key"):
+        load.db.sql("INSERT INTO t (up) VALUES (9)")
