@@ -5,13 +5,16 @@ about a third, the newer version wins.
 """
 from __future__ import annotations
 
+import hmac
 import os
 from collections.abc import Iterable
 
 import msgspec
+import zmq
 from msgspec import Struct, field
 
 from phantomdb.cluster import members
+from phantomdb.cluster.keys import Keys, KeySet
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.storage.file_names import CURRENT, NODE
 from phantomdb.core.storage.manifest import Manifest
@@ -36,6 +39,29 @@ class Identity(Struct):
     owner: str
     locations: dict[int, Location] = field(default_factory=dict, name="places")
     keys: tuple[str, str] | None = None  # public and secret key between nodes; None: all on one machine
+    renewed: KeySet | None = None        # all of them, once a renewal has begun; `keys` is then the pair in use
+
+    @property
+    def key_set(self) -> KeySet | None:
+        if self.renewed or self.keys is None:
+            return self.renewed
+        return KeySet(Keys(*(key.encode() for key in self.keys)))
+
+    @property
+    def passwords(self) -> tuple[str, ...]:
+        """By which nodes know each other at the node port; this one sends the first. It is the cluster's name until
+        the keys are renewed, and changes with them from then on."""
+        keys = self.renewed
+        return (self.cluster,) if keys is None else tuple(
+            self.cluster if keys.generation == 1 and pair == keys.previous else
+            hmac.new(pair.secret, self.cluster.encode(), "sha256").hexdigest() for pair in keys.all)
+
+    def accepts(self, password: object) -> bool:
+        return any(hmac.compare_digest(str(password).encode(), known.encode()) for known in self.passwords)
+
+    def with_keys(self, keys: KeySet) -> Identity:
+        public, secret = keys.all[0]
+        return msgspec.structs.replace(self, keys=(public.decode(), secret.decode()), renewed=keys)
 
     def learn(self, data: bytes) -> bool:
         """Merge the locations that another node has packed; return whether anything changed."""
@@ -68,7 +94,6 @@ class Identity(Struct):
 
 
 def new_keys() -> tuple[str, str]:
-    import zmq
     public, secret = zmq.curve_keypair()
     return public.decode(), secret.decode()
 

@@ -8,12 +8,19 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
+from typing import NamedTuple
 
 from phantomdb.cluster.keys import KeyMessage, KeySet, Stage
 from phantomdb.cluster.raft import Raft
 
 REPEAT_S = 0.25
 logger = logging.getLogger("phantomdb.cluster")
+
+
+class Progress(NamedTuple):
+    generation: int
+    is_done: bool
+    waiting_for: list[int]
 
 
 class KeyRenewal:
@@ -25,13 +32,15 @@ class KeyRenewal:
         self._reports: dict[int, KeySet] = {}
         self._due = float("-inf")
 
-    def begin(self) -> int:
-        """Begin a renewal unless one is under way, and return its generation. Raises OSError."""
-        if self.keys.stage is Stage.DONE:
+    def renew(self, generation: int) -> Progress:
+        """On the leader: see to it that the keys reach this generation. With 0 that is the one under way, or else the
+        next. Raises OSError."""
+        if self.keys.stage is Stage.DONE and not 0 < generation <= self.keys.generation:
             self._take(self.keys.next())
-        return self.keys.generation
+        waiting_for = self._waiting_for()
+        return Progress(self.keys.generation, self.keys.stage is Stage.DONE and not waiting_for, waiting_for)
 
-    def waiting_for(self) -> list[int]:
+    def _waiting_for(self) -> list[int]:
         """On the leader: the members that have not reached its stage."""
         return [replica for replica in self._raft.members.all
                 if replica != self._raft.replica and self._reports.get(replica) != self.keys]
@@ -41,9 +50,9 @@ class KeyRenewal:
             return
         self._due = now + REPEAT_S
         if self._raft.leading:
-            if self.keys.stage is not Stage.DONE and not self.waiting_for():
+            if self.keys.stage is not Stage.DONE and not self._waiting_for():
                 self._try(self.keys.next())
-            for replica in self.waiting_for():
+            for replica in self._waiting_for():
                 self._tell(replica)
         elif self.keys.stage is not Stage.DONE and self._raft.leader:
             self._tell(self._raft.leader)                    # a new leader may not know of the renewal

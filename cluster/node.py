@@ -60,8 +60,8 @@ class Node:
     install() with the closed store, reopen the database, and return the new store."""
 
     def __init__(self, replica: int, log: StoreLog, transport: Transport,
-                 replace: Callable[[IncomingCheckpoint], LocalStore], settings: Settings | None = None) -> None:
-        settings = settings or Settings(held_up_s=HELD_UP_S)
+                 replace: Callable[[IncomingCheckpoint], LocalStore], *, lease_reads: bool = True) -> None:
+        settings = Settings(held_up_s=HELD_UP_S, lease_reads=lease_reads)
         self.raft = Raft(replica, log, time.monotonic(), settings)           # for the loop's thread alone
         self.log = log
         self.transport = transport

@@ -51,7 +51,7 @@ def recover(directory: str, without: set[int]) -> Survivor:
                                   + ",".join(map(str, survivor.others)))
         # This comes first: from here on the lost nodes are locked out, even if a later step fails.
         identity.cluster = os.urandom(16).hex()
-        identity.keys = identity.keys and identities.new_keys()
+        identity.keys, identity.renewed = identity.keys and identities.new_keys(), None
         identity.locations = {identity.replica: identity.locations[identity.replica]}
         identity.write(directory)
         term, newest_id = log.state().term + 1, log.sections()[-1].members.newest_id

@@ -32,8 +32,6 @@ from phantomdb.cluster.messages import AnyMessage, Append, encode
 from phantomdb.cluster.names import Host, host_and_port, is_loopback, resolve
 from phantomdb.cluster.pieces import PIECE_BYTES, RECEIPT, WHOLE_BYTES_MAX, Assembly, split
 
-__all__ = ["Keys", "Transport"]
-
 VERSION = b"\x01"
 CLUSTER_BYTES = 16
 CONSENSUS, CHECKPOINTS, KEYS = b"c", b"p", b"k"

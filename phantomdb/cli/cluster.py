@@ -1,6 +1,7 @@
 """The cluster commands. All but `recover` ask a running node, which redirects to the leader if needed."""
 from __future__ import annotations
 
+import time
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -8,6 +9,7 @@ import typer
 
 from phantomdb.cli.exit_status import EXIT_FAILED
 
+PAUSE_S = 0.1
 nodes = typer.Typer(help="Look at a cluster's nodes, take one out, let another one lead.", no_args_is_help=True)
 Url = Annotated[str, typer.Argument(metavar="URL", help="Any node: phantomdb://[KEY@]HOST:PORT, or HOST:PORT.")]
 
@@ -90,6 +92,23 @@ def verify(url: Url) -> None:
 def finalize(url: Url) -> None:
     """After an upgrade of all nodes: use what only the new version can read. There is no way back then."""
     typer.echo(f"the cluster uses format {_ask(url, 'finalize')}")
+
+
+@nodes.command("renew-keys")
+def renew_keys(url: Url, timeout_s: Annotated[float, typer.Option(
+        metavar="SECONDS", help="How long to wait for all nodes; the renewal goes on after that.", min=0)] = 15
+               ) -> None:
+    """Replace the keys that encrypt the traffic between nodes, while the cluster runs."""
+    deadline = time.monotonic() + timeout_s
+    generation, is_done, waiting_for = _ask(url, "renew", 0)
+    while not is_done and (time.monotonic() < deadline or not waiting_for):
+        time.sleep(PAUSE_S)
+        generation, is_done, waiting_for = _ask(url, "renew", generation)
+    if not is_done:
+        typer.echo(f"The renewal waits for node {', '.join(map(str, waiting_for))}, and the old keys still count. It "
+                   "finishes by itself when each node runs this version, or is removed.", err=True)
+        raise typer.Exit(EXIT_FAILED)
+    typer.echo("all nodes use new keys, and accept the old ones no more")
 
 
 @nodes.command()

@@ -6,6 +6,7 @@ cluster before it answers a client (outdated.py).
 """
 from __future__ import annotations
 
+import logging
 import threading
 import time
 from collections.abc import Callable, Iterable
@@ -22,11 +23,13 @@ from phantomdb.server.node.gate import SECRET_FILE, public_of, secret_of
 
 if TYPE_CHECKING:
     from phantomdb.cluster.identity import Identity
+    from phantomdb.cluster.keys import KeySet
     from phantomdb.cluster.node import Node
     from phantomdb.server.cluster.served import ServedDatabase
 
 EXCHANGE_S = 1.0
 RESERVE_SEGMENTS = 2                     # log segments for which a leader's disk should have room
+log = logging.getLogger("phantomdb.server")
 
 
 class Gossip:
@@ -40,6 +43,7 @@ class Gossip:
         self._mutex = threading.Lock()                       # guards the identity and `_is_closed`
         self._is_closed = False
         self._running: dict[str, threading.Thread] = {}      # by address
+        self._refusing: set[str] = set()                     # addresses that have refused the password
         self._turn, self._next_s = 0, 0.0
 
     def close(self) -> None:
@@ -57,7 +61,7 @@ class Gossip:
         """Ask another node as one of the cluster. All nodes share one key for encrypted connections."""
         if self._identity.keys is not None:
             address = f"phantomdb://{address}?server={public_of(secret_of(self._served.secrets / SECRET_FILE))}"
-        return ask_once(nodes_at(address), what, self._identity.cluster, *arguments)
+        return ask_once(nodes_at(address), what, self._identity.passwords[0], *arguments)
 
     def tick(self, now: float) -> None:
         others, raft = self.others(), self._node.raft
@@ -86,6 +90,11 @@ class Gossip:
         except NodeRemoved as error:
             if not self._is_closed:
                 self._served.fail(error)
+        except Unauthorized:
+            if address not in self._refusing:
+                self._refusing.add(address)
+                log.warning("cluster", extra={"facts": {"node": self._identity.replica, "refused_by": address, "is": (
+                    "not known there. If the cluster's keys were renewed without this folder, --join with a new one")}})
         except (PhantomError, OSError, ValueError):          # it is down or incompatible, or a disk is full
             pass
 
@@ -113,6 +122,13 @@ class Gossip:
         if members.voting == (self._identity.replica,) and condition.committed > self._node.log.last:
             other = self._identity.locations[replica].client
             self._served.fail(outdated.mark(self._served.directory, self._identity.replica, other, has_writes=True))
+
+    def save_keys(self, keys: KeySet) -> None:
+        """Store the keys between nodes. Raises OSError, and nothing has changed then."""
+        with self._mutex:
+            changed = self._identity.with_keys(keys)
+            changed.write(self._served.directory)
+            self._identity.keys, self._identity.renewed = changed.keys, changed.renewed
 
     def learn(self, data: bytes) -> None:
         """Merge another node's list of addresses."""

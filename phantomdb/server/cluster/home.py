@@ -82,10 +82,10 @@ class Home(ServedDatabase):
     InvalidArgument and the errors of open()."""
 
     def __init__(self, directory: Path, options: Options, addresses: Addresses, secrets: Path, join: str | None = None,
-                 certificate: Path | None = None) -> None:
+                 certificate: Path | None = None, *, lease_reads: bool = True) -> None:
         """`certificate` is the one for HTTPS."""
         super().__init__(directory, options, secrets)
-        self.certificate, self._addresses = certificate, addresses
+        self.certificate, self._addresses, self._lease_reads = certificate, addresses, lease_reads
         self.member: Member | None = None
         self._others: Target | None = None                   # the nodes that --join names
         self._held_until = 0.0                               # see hold()
@@ -127,6 +127,7 @@ class Home(ServedDatabase):
     def _joined(self, others: Target) -> Identity:
         """Ask the cluster to accept this node."""
         from phantomdb.cluster.identity import Identity, packed
+        from phantomdb.cluster.keys import KeySet
         from phantomdb.protocol.errors import NumberTaken
         from phantomdb.protocol.questions import ask
         while True:
@@ -134,21 +135,22 @@ class Home(ServedDatabase):
             require_same(is_near(self._addresses.peer), invitation["keys"])
             # Store the number before announcing it: a node must not vote under a number that it could forget.
             identity = Identity(invitation["cluster"], invitation["newest"] + 1, os.urandom(8).hex(), {},
-                                invitation["keys"] and tuple(invitation["keys"]))
+                                invitation["keys"] and tuple(invitation["keys"]),
+                                msgspec.json.decode(invitation.get("renewed", b"null"), type=KeySet | None))
             own = identity.move(*self._addresses)
             Path(self.directory).mkdir(parents=True, exist_ok=True)
             identity.write(self.directory)
             for name, data in invitation["secrets"].items():         # every node accepts the same keys
                 save_secret(self.secrets / name, data)
             with suppress(NumberTaken):
-                identity.learn(ask(others, "join", identity.cluster, packed([own]), timeout_s=JOIN_TIMEOUT_S))
+                identity.learn(ask(others, "join", identity.passwords[0], packed([own]), timeout_s=JOIN_TIMEOUT_S))
                 return identity
 
     def _begin(self, identity: Identity) -> None:
         from phantomdb.server.cluster.member import Member
         identity.move(*self._addresses)
         identity.write(self.directory)
-        self.member = Member(self, identity, self._others)
+        self.member = Member(self, identity, self._others, self._lease_reads)
         self.member.start()
 
     def close(self) -> None:

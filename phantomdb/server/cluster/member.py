@@ -11,20 +11,20 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
-from hmac import compare_digest
 from typing import TYPE_CHECKING, Any
 
 import msgspec
 
 from phantomdb.cluster import members as formats
 from phantomdb.cluster.identity import Identity, packed
+from phantomdb.cluster.key_renewal import Progress
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.node import Node
 from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.cluster.transport import Keys, Transport
+from phantomdb.cluster.transport import Transport
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.errors import InvalidArgument, NewerFormat, NotLeader, PhantomError
 from phantomdb.core.storage.store import LocalStore
@@ -53,7 +53,7 @@ PAUSE_S = 0.02
 CHANGE_S = 8.0                           # for a change of members or leader; the client waits 10 s
 HAND_OVERS = 3                           # attempts; commits wait during each
 GOODBYE_S = 1.0                          # for the hand-over when a server stops
-# The questions for which a node needs no key, since it knows the cluster's name.
+# The questions for which a node needs no key, since it knows the cluster's password.
 OF_NODES = frozenset(("options", "places"))
 log = logging.getLogger("phantomdb.server")
 
@@ -61,20 +61,22 @@ log = logging.getLogger("phantomdb.server")
 class Member:
     """Runs from start() to close(). Raises NewerFormat if the cluster uses a newer format."""
 
-    def __init__(self, served: ServedDatabase, identity: Identity, contacts: Target | None) -> None:
+    def __init__(self, served: ServedDatabase, identity: Identity, contacts: Target | None, lease_reads: bool) -> None:
         """`contacts` are the nodes that --join names."""
         self._contacts = contacts
         self._served, self.identity, self.replica = served, identity, identity.replica
         self._own = identity.locations[identity.replica]
-        keys = None if identity.keys is None else Keys(*(key.encode() for key in identity.keys))
+        keys = identity.key_set
         store_log = StoreLog(served.database.store)
         if (used := store_log.sections()[-1].members.format) > formats.FORMAT:
             raise NewerFormat(f"the cluster uses format {used}, and this version reads {formats.FORMAT}: install the "
                               "version that the other nodes have")
-        transport = Transport(bytes.fromhex(identity.cluster), self._own.peer, keys)
-        self.node = Node(self.replica, store_log, transport, self._replace)
+        transport = Transport(bytes.fromhex(identity.cluster), self._own.peer, keys and keys.all[0])
+        self.node = Node(self.replica, store_log, transport, self._replace, lease_reads=lease_reads)
         self._addresses_changed = threading.Event()
         self.gossip = Gossip(served, identity, self.node, self._addresses_changed.set)
+        if keys is not None:
+            self.node.keep_keys(keys, self.gossip.save_keys)
         self._options = SharedOptions(served, self._tell_options)
         self._is_ending = threading.Event()
         self._fresh_at = float("-inf")                       # all commits before this time are readable here
@@ -257,7 +259,7 @@ class Member:
         """Repeat the request to join: the process may have ended before it was answered."""
         if self._contacts is not None and self.replica not in self.node.raft.members.all:
             try:
-                self.gossip.learn(ask_once(self._contacts, "join", self.identity.cluster, packed([self._own])))
+                self.gossip.learn(ask_once(self._contacts, "join", self.identity.passwords[0], packed([self._own])))
             except NumberTaken as error:
                 self._served.fail(error)
             except (PhantomError, TimeoutError):             # no leader now
@@ -266,14 +268,14 @@ class Member:
     # ---------------------------------------------------------------- questions
 
     def is_node(self, what: str, arguments: tuple[Any, ...]) -> bool:
-        return (what in OF_NODES and bool(arguments)
-                and compare_digest(str(arguments[0]).encode(), self.identity.cluster.encode()))
+        return what in OF_NODES and bool(arguments) and self.identity.accepts(arguments[0])
 
     def asked(self, what: str, arguments: list[Any]) -> Any:
         questions: dict[str, Callable[..., Any]] = {
             "invite": self._invite, "join": self._join, "places": self._locations, "status": self._status,
             "remove": self._take_out, "transfer": self._hand_over, "finalize": self._finalize,
-            "options": self._change_options, "moment": self._moment, "digest": self._digest}
+            "options": self._change_options, "moment": self._moment, "digest": self._digest,
+            "renew": self._renew_keys}
         if what not in questions:
             raise InvalidArgument(f"nodes have no request {what!r}")
         return questions[what](*arguments)
@@ -284,7 +286,7 @@ class Member:
 
     def _tell_options(self, named: Mapping[str, StoredValue]) -> None:
         if self.leads:
-            self._change_options(self.identity.cluster, named)
+            self._change_options(self.identity.passwords[0], named)
         elif address := self.gossip.others().get(self.node.raft.leader):
             self.gossip.ask(address, "options", named)
         else:
@@ -299,11 +301,12 @@ class Member:
         self._lead()
         files = [file for name in (SECRET_FILE, FILE_NAME) if (file := self._served.secrets / name).exists()]
         return {"cluster": self.identity.cluster, "newest": self.node.raft.members.newest_id,
-                "keys": self.identity.keys, "secrets": {file.name: file.read_bytes() for file in files}}
+                "keys": self.identity.keys, "renewed": msgspec.json.encode(self.identity.renewed),
+                "secrets": {file.name: file.read_bytes() for file in files}}
 
     def _require_cluster(self, cluster: str) -> None:
-        if cluster != self.identity.cluster:
-            raise InvalidArgument("this is a node of another cluster")
+        if not self.identity.accepts(cluster):
+            raise InvalidArgument("this is a node of another cluster, or one whose keys have been replaced")
 
     def _locations(self, cluster: str, replica: int, locations: bytes, condition: bytes) -> tuple[int, bytes, bytes]:
         self._require_cluster(cluster)
@@ -366,6 +369,13 @@ class Member:
                         raise InvalidArgument(str(error)) from None
             time.sleep(PAUSE_S)
         return self.node.raft.leader
+
+    def _renew_keys(self, generation: int) -> Progress:
+        """Begin a renewal of the keys between nodes, or say how far the one of this generation has come."""
+        self._lead()
+        if (renewal := self.node.key_renewal) is None:
+            raise InvalidArgument("this cluster was started on a loopback address, so its nodes have no keys")
+        return self.node.call(lambda _raft, _now: renewal.renew(generation))
 
     def _finalize(self) -> int:
         """Switch to the newest format that all nodes read, and return it."""
