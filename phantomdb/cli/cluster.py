@@ -101,12 +101,13 @@ def renew_keys(url: Url, timeout_s: Annotated[float, typer.Option(
     """Replace the keys that encrypt the traffic between nodes, while the cluster runs."""
     deadline = time.monotonic() + timeout_s
     generation, is_done, waiting_for = _ask(url, "renew", 0)
-    while not is_done and (time.monotonic() < deadline or not waiting_for):
+    while not is_done and time.monotonic() < deadline:
         time.sleep(PAUSE_S)
         generation, is_done, waiting_for = _ask(url, "renew", generation)
     if not is_done:
-        typer.echo(f"The renewal waits for node {', '.join(map(str, waiting_for))}, and the old keys still count. It "
-                   "finishes by itself when each node runs this version, or is removed.", err=True)
+        whom = f"node {', '.join(map(str, waiting_for))}" if waiting_for else "the leader"
+        typer.echo(f"The renewal waits for {whom}, and the old keys may still be accepted. It finishes by itself once "
+                   "each node runs this version, or is removed.", err=True)
         raise typer.Exit(EXIT_FAILED)
     typer.echo("all nodes use new keys, and accept the old ones no more")
 

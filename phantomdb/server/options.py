@@ -52,6 +52,9 @@ class ServerOptions(Declared):
     transaction_lease_s_max: float = number(
         3600.0, 0.1, _DAY_S, "seconds", "the longest lease that a transaction may ask for")
 
+    lease_reads: bool = flag(
+        True, "whether a cluster's leader trusts its clock when it answers reads; turn it off on machines that suspend")
+
     graphql_depth: int = number(15, 1, 1000, "", "depth of nested fields in a GraphQL request")
     graphql_fields: int = number(1000, 1, 100_000, "", "fields of a request")
     graphql_cost: int = number(2_000_000, 1, 1 << 40, "", "values that its response may have")

@@ -79,7 +79,7 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
                 peer_port = number + 1 if node_port else stack.enter_context(reserve(host)).getsockname()[1]
             addresses = Addresses(f"{url_host}:{peer_port}", f"{url_host}:{number}", urls["http"])
         home = stack.enter_context(Home(directory, database_options or Options(), addresses, keys_file.parent, join,
-                                        certificate))
+                                        certificate, lease_reads=options.lease_reads))
         require_keys(host, keys_file)
         secret = b""
         if node_listener is not None:

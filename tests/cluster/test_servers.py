@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import httpx
 import pytest
@@ -173,3 +174,25 @@ def test_what_others_could_not_reach_or_would_get_in_clear_is_refused() -> None:
         homes.require_same(True, ("public", "secret"))
     assert homes.is_near("127.0.0.1:1") and homes.is_near("[::1]:1")
     assert not homes.is_near("db.example:1") and not homes.is_near("127.0.0.1.example:1")
+
+
+def test_without_lease_reads_the_leader_asks_a_majority_for_each_read(tmp_path: Path) -> None:
+    first = Server(tmp_path / "1", "--no-lease-reads")
+    others: list[Nearby] = []
+    try:
+        others += [Nearby(tmp_path / name, first.address) for name in "23"]
+        eventually(lambda: are_equal(first, 3))
+        follower = others[0].home.member.node
+        with phantomdb.connect(first.url) as db:
+            db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
+            with db.transaction(isolation="read committed") as txn:
+                txn.sql("INSERT INTO item VALUES (1)")
+            assert status(first)["leader"] == 1
+            with mock.patch.object(follower.raft, "_answer_heartbeat", wraps=follower.raft._answer_heartbeat) as heard:
+                for _ in range(200):
+                    assert db.sql("SELECT id FROM item").fetchall() == [(1,)]
+                assert heard.call_count >= 150
+    finally:
+        for node in others:
+            node.close()
+        first.kill()

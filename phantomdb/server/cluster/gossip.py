@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.cluster.identity import packed
 from phantomdb.core.errors import PhantomError
-from phantomdb.protocol.errors import NodeRemoved
+from phantomdb.protocol.errors import NodeRemoved, Unauthorized
 from phantomdb.protocol.questions import ask_once, nodes_at
 from phantomdb.server.cluster import outdated
 from phantomdb.server.cluster.condition import Conditions
