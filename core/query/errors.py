@@ -406,6 +406,10 @@ class CardinalityViolation(QueryError):
     code, sqlstate = "cardinality_violation", "21000"
 
 
+class TriggeredDataChange(QueryError):
+    code, sqlstate = "triggered_data_change_violation", "27000"
+
+
 # ---- the constraints
 
 class IntegrityViolation(QueryError):

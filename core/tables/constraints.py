@@ -1,70 +1,86 @@
 """Foreign keys, and constraints that are checked later.
 
-    child written    Outgoing.require             checks that the parent exists; if not, records an Orphan
-    parent written   Incoming.note                records a Departure: some values no longer belong to a parent
-    key taken        TableWriter                  records a SharedKey, if the unique constraint is deferred
-    statement ends   RowStatement (statement.py)  RESTRICT, CASCADE, SET NULL, SET DEFAULT; then verifies what remains
-    commit           PendingChecks (rows.py)      verifies the deferred constraints
+    child written    the row writer looks for its parent     if there is none, it records an orphan
+    parent written   the row writer looks for children       if there may be some, it records a Departure
+    key taken        TableRules.share_key                    records a SharedKey, if the unique constraint is deferred
+    statement ends   statement.py                            RESTRICT, CASCADE, SET NULL, SET DEFAULT; then verifies
+    commit           PendingChecks (rows.py)                 verifies the deferred constraints
 
 A record is only a suspicion: `verify` looks at the rows as they are by then. So a rollback to a savepoint need not
 remove any record, and checking twice does no harm.
 
 A parent is found by its key, with a read that the commit validates. Children are found by an index that begins with the
 columns of the foreign key, or else by scanning the table.
+
+Methods that take `core` and `rows` need the latter only for tables whose rows expire.
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core._ext.rows.row_format import ColumnIndex
+from phantomdb.core._ext.rows.write_rules import ReferenceRule
+from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core._ext.values.key_tuple import KeyCodec
+from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import ForeignKey, Index, IndexState, Table
 from phantomdb.core.query.errors import QueryError
 from phantomdb.core.query.values.casts import caster
 from phantomdb.core.query.values.coercion import without_parameters
 from phantomdb.core.tables import violations
-from phantomdb.core.tables.index_layout import IndexLayout, OrderedKeys, Row, after, picker
-from phantomdb.core.tables.layout import TableLayout
+from phantomdb.core.tables.index_layout import IndexLayout, after, picker
 from phantomdb.core.tables.rows import RowTransaction, cover_validated, get_validated
 from phantomdb.core.values import Type, Value
 
-KNOWN_PARENTS = 10_000               # cached by each statement, so that a bulk insert checks each parent once
+if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.tables.layout import TableLayout
 
 
-# -------------------------------------------------------------------- the side of the child
+class Reference(ReferenceRule):
+    """One foreign key between two layouts; all threads share it. It points to the primary key or a unique index, which
+    the catalog keeps from being deferrable, so all entries there have the unique form."""
 
-class Outgoing:
-    """One foreign key of a table, seen from the children. `positions`: those of its columns in the child's rows."""
+    def __init__(self, child: TableLayout, key: ForeignKey, parent: TableLayout) -> None:
+        self.child, self.key, self.parent = child, key, parent
+        children = [child.positions[number] for number in key.columns]
+        parents = [parent.positions[number] for number in key.target_columns]
+        self._pick_child, self._pick_parent = picker(children), picker(parents)
+        self._convert = _conversion([child.table.columns[at].type for at in children],
+                                    [parent.table.columns[at].type for at in parents])
 
-    __slots__ = ("_convert", "_known", "_parent", "_pick", "_rows", "key", "positions", "table")
+        self._parent_index = None if sorted(key.target_columns) == sorted(parent.table.primary_key) else next(
+            index for index in parent.indexes if index.index.is_unique and _is_plain(index.index)
+            and not index.index.is_deferrable and sorted(_columns(index.index)) == sorted(key.target_columns))
+        self._parent_keys = keys = (self._parent_index or parent).keys
+        order = [key.target_columns.index(number) for number in (
+            parent.table.primary_key if self._parent_index is None else _columns(self._parent_index.index))]
+        self._in_parent_order = picker(order)
+        of_child = None if self._convert is not None or not keys.is_plain else ColumnIndex(
+            keys.prefix, keys.codec, [children[at] for at in order], len(child.positions), True, False)
 
-    def __init__(self, rows: RowTransaction, table: Table, key: ForeignKey) -> None:
-        rows.fence(key.target)
-        self._rows, self.table, self.key = rows, table, key
-        layout = rows.layout(table.id)
-        positions = [layout.positions[number] for number in key.columns]
-        self.positions = frozenset(positions)
-        self._pick = picker(positions)
-        self._parent = ParentKeys(rows, rows.layout(key.target), key.target_columns)
-        self._convert = _conversion([table.columns[at].type for at in positions], self._parent.types)
-        self._known: set[bytes] = set()
+        access = _child_access(child, key) if self._convert is None else None
+        self._child_index, order = access or (None, [])
+        self._in_child_order = None if access is None else picker(order)
+        keys = (self._child_index or child).keys
+        of_parent = None if access is None or not keys.is_plain else ColumnIndex(
+            keys.prefix, KeyCodec(keys.codec.columns[:len(order)]), [parents[at] for at in order],
+            len(parent.positions), True, False)
+        super().__init__(child.format, children, parents, of_child, of_parent, is_deferrable=key.is_deferrable,
+                         parents_expire=parent.expiry is not None)
 
-    def require(self, orphans: list[Orphan], row: Row, row_key: bytes) -> None:
-        """Adds the row to `orphans` if its parent does not exist."""
-        if (parent_key := self.parent_key(row)) is None or parent_key in self._known:
-            return
-        if parent_key and self._parent.exists(parent_key):
-            if len(self._known) >= KNOWN_PARENTS:
-                self._known.clear()
-            self._known.add(parent_key)
-        else:
-            orphans.append(Orphan(self.table.id, self.key.name, row_key))
+    def _key_of(self, values: tuple[Value, ...]) -> bytes:
+        """The whole key that a parent with these values (in the order of the foreign key) would have; never empty."""
+        return self._parent_keys.prefix + self._parent_keys.encode(self._in_parent_order(values))
 
-    def parent_key(self, row: Row) -> bytes | None:
-        """The key of the row's parent, as in ParentKeys: empty if no parent can have its values, None if it needs no
-        parent because a value is NULL (MATCH SIMPLE)."""
-        values = self._pick(row)
+    # ---------------------------------------------------------------- the side of the child
+
+    def parent_key(self, row: Sequence[Value]) -> bytes | None:
+        """The key of the row's parent: empty if no parent can have its values, None if it needs no parent because a
+        value is NULL (MATCH SIMPLE)."""
+        values = self._pick_child(row)
         if None in values:
             return None
         if self._convert is not None:
@@ -72,68 +88,87 @@ class Outgoing:
                 values = self._convert(values)
             except QueryError:       # a value outside the parent's type
                 return b""
-        return self._parent.key(values)
+        return self._key_of(values)
 
-    def verify(self, row: Row) -> None:
-        """ForeignKeyViolation: the row has no parent."""
-        parent_key = self.parent_key(row)
-        if parent_key is not None and not (parent_key and self._parent.exists(parent_key)):
-            raise violations.missing_parent(self.table, self.key, self._parent.layout.table, self._pick(row))
-
-
-def parent_index(child: Table, key: ForeignKey, parent: TableLayout) -> ColumnIndex | None:
-    """Lets the row writer find the parent of a row by itself; None: only Outgoing can."""
-    columns = [child.column_by_id(number) for number in key.columns]
-    targets = [parent.table.column_by_id(number) for number in key.target_columns]
-    if key.is_deferrable or parent.expiry is not None or _conversion(
-            [column.type for column in columns], [column.type for column in targets]) is not None:
-        return None
-    keys, order = parent.keys, list(parent.table.primary_key)
-    if sorted(key.target_columns) != sorted(order):
-        index = _unique_index(parent, key.target_columns)
-        keys, order = index.keys, [number or 0 for number in _columns(index.index)]
-    if not keys.is_plain:
-        return None
-    positions = {column.id: position for position, column in enumerate(child.columns)}
-    key_positions = [positions[key.columns[key.target_columns.index(number)]] for number in order]
-    return ColumnIndex(keys.prefix, keys.codec, key_positions, len(child.columns), True, False)
-
-
-def _unique_index(layout: TableLayout, columns: Sequence[int]) -> IndexLayout:
-    return next(index for index in layout.indexes if index.index.is_unique and _is_plain(index.index)
-                and not index.index.is_deferrable and sorted(_columns(index.index)) == sorted(columns))
-
-
-class ParentKeys:
-    """The key that foreign keys of other tables reference: the primary key or a unique index over `columns`. The
-    catalog ensures that the index is not deferrable, so all its entries have the unique form."""
-
-    __slots__ = ("_index", "_order", "_rows", "keys", "layout", "types")
-
-    def __init__(self, rows: RowTransaction, layout: TableLayout, columns: Sequence[int]) -> None:
-        self._rows, self.layout = rows, layout
-        table = layout.table
-        self.types = [table.column_by_id(number).type for number in columns]
-        self._index: IndexLayout | None = None
-        order: Sequence[int | None] = table.primary_key
-        self.keys: OrderedKeys = layout.keys
-        if sorted(columns) != sorted(table.primary_key):
-            self._index = _unique_index(layout, columns)
-            order, self.keys = _columns(self._index.index), self._index.keys
-        self._order = picker([list(columns).index(number) for number in order if number is not None])
-
-    def key(self, values: tuple[Value, ...]) -> bytes:
-        """The whole key that a parent with these values (in the order of the foreign key) would have; never empty."""
-        return self.keys.prefix + self.keys.encode(self._order(values))
-
-    def exists(self, key: bytes) -> bool:
+    def parent_exists(self, core: TransactionCore, rows: RowTransaction | None, key: bytes) -> bool:
         """Whether there is a row with this key that has not expired. The commit validates the answer."""
-        space, index = self._rows.space, self._index
-        value = get_validated(space, key)
-        if value is None or self.layout.expiry is None:
+        value = get_validated(TransactionKeySpace(core, ROWS_PREFIX), key)
+        if value is None or self.parent.expiry is None:
             return value is not None
-        row_key = key[len(self.keys.prefix):] if index is None else value
-        return self._rows.get(self.layout, row_key) is not None
+        assert rows is not None
+        row_key = key[len(self._parent_keys.prefix):] if self._parent_index is None else value
+        return rows.get(self.parent, row_key) is not None
+
+    def require_parent(self, core: TransactionCore, rows: RowTransaction | None, row: Sequence[Value]) -> None:
+        """Raises ForeignKeyViolation if the row has no parent."""
+        parent_key = self.parent_key(row)
+        if parent_key is not None and not (parent_key and self.parent_exists(core, rows, parent_key)):
+            raise violations.missing_parent(self.child.table, self.key, self.parent.table, self._pick_child(row))
+
+    def verify_orphan(self, core: TransactionCore, rows: RowTransaction | None, row_key: bytes) -> None:
+        """Raises ForeignKeyViolation if the row still exists, and still has no parent."""
+        if rows is not None:
+            row = rows.get(self.child, row_key)
+        else:
+            record = TransactionKeySpace(core, ROWS_PREFIX).get(key := self.child.key_of(row_key))
+            row = None if record is None else self.child.decode(key, record)
+        if row is not None:
+            self.require_parent(core, rows, row)
+
+    # ---------------------------------------------------------------- the side of the parent
+
+    def note(self, departures: list[tuple[Reference, Departure]], old: Sequence[Value], new: Sequence[Value] | None
+             ) -> None:
+        """Adds to `departures` that the row `old` was deleted (`new` is None) or replaced by `new`."""
+        values = self._pick_parent(old)
+        if None in values:
+            return
+        parent_key = self._key_of(values)
+        became = None if new is None else self._pick_parent(new)
+        if became is None or None in became or self._key_of(became) != parent_key:
+            departures.append((self, Departure(self.child.table.id, self.key.name, parent_key, values, became)))
+
+    def children(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]
+                 ) -> list[tuple[Departure, bytes]]:
+        """(departure, row key) of all children of the departed parents. The commit validates that there are no
+        others."""
+        space, index = TransactionKeySpace(core, ROWS_PREFIX), self._child_index
+        children: list[tuple[Departure, bytes]] = []
+        if self._in_child_order is None:
+            by_parent_key = {departure.parent_key: departure for departure in gone}
+            cover_validated(space, *self.child.range())
+            children = [(by_parent_key[parent_key], row_key)
+                        for parent_key, row_key in self.scan_children(core, *self.child.range(), by_parent_key)]
+        else:
+            keys = (index or self.child).keys
+            for departure in gone:
+                start = keys.prefix_of(self._in_child_order(departure.values))
+                cover_validated(space, start, stop := after(start))
+                children += [(departure, key[len(keys.prefix):] if index is None else index.row_key(key, value))
+                             for key, value in space.scan(start, stop)]
+        if self.child.expiry is None:
+            return children
+        assert rows is not None
+        return [child for child in children if rows.get(self.child, child[1]) is not None]
+
+    def refuse_children(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
+        """Raises ForeignKeyViolation if one of the departed parents has children."""
+        if gone and (children := self.children(core, rows, gone)):
+            referenced = {departure for departure, _ in children}
+            first = next(departure for departure in gone if departure in referenced)
+            raise violations.still_referenced(self.child.table, self.key, self.parent.table, first.values)
+
+    def verify_departures(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
+        """Raises ForeignKeyViolation if one has children, and no other parent has its values."""
+        self.refuse_children(core, rows, [departure for departure in gone
+                                          if not self.parent_exists(core, rows, departure.parent_key)])
+
+
+def reference_of(rows: RowTransaction, table: Table, key: ForeignKey) -> Reference:
+    """A foreign key of the table, whose target must keep its definition until the commit."""
+    rows.fence(key.target)
+    return next(reference for reference in rows.layouts.rules(rows.catalog, table.id).parents
+                if reference.key.name == key.name)
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,38 +183,8 @@ class Orphan:
         return _find_key(rows, self.table, self.name)
 
     def verify(self, rows: RowTransaction) -> None:
-        """ForeignKeyViolation: the row still exists, and still has no parent."""
         if (foreign_key := self.constraint(rows)) is not None:
-            row = rows.get(rows.layout(self.table), self.row_key)
-            if row is not None:
-                Outgoing(rows, *foreign_key).verify(row)
-
-
-# -------------------------------------------------------------------- the side of the parent
-
-class Incoming:
-    """One foreign key that references a table, seen from the parents. `positions`: those of the referenced columns in
-    the parent's rows."""
-
-    __slots__ = ("_parent", "_pick", "child", "key", "positions")
-
-    def __init__(self, rows: RowTransaction, child: Table, key: ForeignKey) -> None:
-        self.child, self.key = child, key
-        layout = rows.layout(key.target)
-        positions = [layout.positions[number] for number in key.target_columns]
-        self.positions = frozenset(positions)
-        self._pick = picker(positions)
-        self._parent = ParentKeys(rows, layout, key.target_columns)
-
-    def note(self, departures: list[Departure], old: Row, new: Row | None) -> None:
-        """Adds to `departures` that the row `old` was deleted (`new` is None) or replaced by `new`."""
-        values = self._pick(old)
-        if None in values:
-            return
-        parent_key = self._parent.key(values)
-        became = None if new is None else self._pick(new)
-        if became is None or None in became or self._parent.key(became) != parent_key:
-            departures.append(Departure(self.child.id, self.key.name, parent_key, values, became))
+            reference_of(rows, *foreign_key).verify_orphan(rows.transaction.core, rows, self.row_key)
 
 
 @dataclass(frozen=True, slots=True)
@@ -196,59 +201,8 @@ class Departure:
         return _find_key(rows, self.table, self.name)
 
     def verify(self, rows: RowTransaction) -> None:
-        """ForeignKeyViolation: there are children, and no other parent has the values."""
         if (foreign_key := self.constraint(rows)) is not None:
-            child, key = foreign_key
-            if not ParentKeys(rows, rows.layout(key.target), key.target_columns).exists(self.parent_key):
-                self.refuse_children(rows, child, key)
-
-    def refuse_children(self, rows: RowTransaction, child: Table, key: ForeignKey) -> None:
-        if next(children_of(rows, child, key, [self]), None) is not None:
-            raise violations.still_referenced(child, key, rows.catalog.table(key.target), self.values)
-
-
-def children_of(rows: RowTransaction, child: Table, key: ForeignKey, gone: Sequence[Departure]
-              ) -> Iterator[tuple[Departure, bytes, Row]]:
-    """(departure, row key, row) of all children of the departed parents."""
-    layout = rows.layout(child.id)
-    access = _child_access(layout, rows.catalog.table(key.target), key)
-    if access is None:
-        by_parent_key = {departure.parent_key: departure for departure in gone}
-        outgoing = Outgoing(rows, child, key)
-        cover_validated(rows.space, *layout.range())
-        for row_key, row in rows.scan(layout):
-            if (departure := by_parent_key.get(outgoing.parent_key(row) or b"")) is not None:
-                yield departure, row_key, row
-        return
-    index, order = access
-    for departure in gone:
-        keys = layout.keys if index is None else index.keys
-        prefix = keys.prefix_of(order(departure.values))
-        cover_validated(rows.space, prefix, after(prefix))
-        if index is None:
-            for row_key, row in rows.scan(layout, prefix, after(prefix)):
-                yield departure, row_key, row
-            continue
-        for entry, value in rows.space.scan(prefix, after(prefix)):
-            row_key = index.row_key(entry, value)
-            if (child_row := rows.get(layout, row_key)) is not None:
-                yield departure, row_key, child_row
-
-
-def _child_access(layout: TableLayout, target: Table, key: ForeignKey
-                  ) -> tuple[IndexLayout | None, Callable[[Sequence[Any]], tuple[Any, ...]]] | None:
-    """An index of the child (None: its primary key) that begins with the columns of the foreign key, and a function
-    that puts a parent's values into the order of the index."""
-    for number, other in zip(key.columns, key.target_columns, strict=True):
-        if not _same_keys(layout.table.column_by_id(number).type, target.column_by_id(other).type):
-            return None
-    count, wanted = len(key.columns), sorted(key.columns)
-    if sorted(layout.table.primary_key[:count]) == wanted:
-        return None, picker([key.columns.index(number) for number in layout.table.primary_key[:count]])
-    for index in layout.indexes:
-        if _is_plain(index.index) and sorted(first := _columns(index.index)[:count]) == wanted:
-            return index, picker([key.columns.index(number) for number in first])
-    return None
+            reference_of(rows, *foreign_key).verify_departures(rows.transaction.core, rows, [self])
 
 
 # -------------------------------------------------------------------- unique keys
@@ -289,6 +243,18 @@ def _find_key(rows: RowTransaction, table: int, name: str) -> tuple[Table, Forei
     child = rows.catalog.get(table)
     key = next((key for key in child.foreign_keys if key.name == name), None) if isinstance(child, Table) else None
     return None if key is None else (child, key)             # type: ignore[return-value]
+
+
+def _child_access(layout: TableLayout, key: ForeignKey) -> tuple[IndexLayout | None, list[int]] | None:
+    """An index of the child (None: its primary key) that begins with the columns of the foreign key, and the place of
+    each of these in the foreign key."""
+    count, wanted = len(key.columns), sorted(key.columns)
+    if sorted(layout.table.primary_key[:count]) == wanted:
+        return None, [key.columns.index(number) for number in layout.table.primary_key[:count]]
+    for index in layout.indexes:
+        if _is_plain(index.index) and sorted(first := _columns(index.index)[:count]) == wanted:
+            return index, [key.columns.index(number) for number in first]
+    return None
 
 
 def _is_plain(index: Index) -> bool:

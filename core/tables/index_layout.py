@@ -17,14 +17,14 @@ from decimal import Context, Decimal
 from operator import itemgetter
 from typing import Any
 
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_format import ColumnIndex
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.keys import id_prefix, id_range
 from phantomdb.core.catalog.objects import Index, IndexColumn, IndexState, Table
 from phantomdb.core.query.errors import ProgramLimitExceeded
 from phantomdb.core.query.planning.rewrite import columns_of
-from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
+from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.values import JSON_NULL, MAX_DECIMAL_PRECISION, Kind, Type, Value
 
 ID_BYTES = 4
@@ -147,8 +147,8 @@ class IndexLayout:
     range may have two bounds, and the entries are in the order of the documents.
     """
 
-    __slots__ = ("_entry_values", "_predicate", "_whole_values", "array_mark", "entries", "first_value", "index",
-                 "inputs", "keys", "owns_by_value", "plain")
+    __slots__ = ("_entry_values", "_whole_values", "array_mark", "columns", "entries", "first_value", "index",
+                 "inputs", "keys", "owns_by_value", "plain", "predicate")
 
     def __init__(self, index: Index, table: Table, positions: dict[int, int]) -> None:
         self.index = index
@@ -156,10 +156,10 @@ class IndexLayout:
         self.keys = OrderedKeys(index.id, [part.type for part in parts],
                                 [part.is_descending for part in index.columns],
                                 [part.nulls_first for part in index.columns])
-        self._predicate: Evaluator | None = None
+        self.predicate: RowExpression | None = None
         used = {position for part in parts for position in part.inputs}
         if index.predicate is not None:
-            self._predicate = compile_expression(index.predicate.bound, positions, _NO_CONTEXT)
+            self.predicate = compile_expression(index.predicate.bound, positions, _NO_CONTEXT)
             used |= {positions[column] for column in columns_of(index.predicate.bound)}
         self.array_mark = self.keys.prefix + (b"\xff" if self.keys.nulls_first[0] else b"\0")
         self._whole_values = [part.evaluate for part, column in zip(parts, index.columns, strict=True)
@@ -175,16 +175,17 @@ class IndexLayout:
             self.entries = self._plain_entries(positions_of_parts)
         # Two rows may share a unique key for a while; then only the owner may remove the entry.
         self.owns_by_value = index.is_unique and (index.is_deferrable or index.state is IndexState.WRITE_ONLY)
-        # Creates entries directly from bytes, if each row has exactly one and it consists of columns only.
-        self.plain: ColumnIndex | None = None
-        if has_columns_only and not index.predicate and not index.is_deferrable and self.keys.is_plain and (
-                not index.is_unique or self.keys.first_interval is None):
-            self.plain = ColumnIndex(self.keys.prefix, self.keys.codec, positions_of_parts, len(positions),
-                                     index.is_unique, index.nulls_distinct)
+        # Creates the entry of a row that it covers directly from bytes, if it consists of columns only.
+        self.columns = ColumnIndex(self.keys.prefix, self.keys.codec, positions_of_parts, len(positions),
+                                   index.is_unique, index.nulls_distinct) if (
+            has_columns_only and self.keys.is_plain) else None
+        # The same if each row has one, and equal bytes are all that a unique index refuses.
+        self.plain = None if index.predicate or index.is_deferrable or (
+            index.is_unique and self.keys.first_interval is not None) else self.columns
 
     def covers(self, row: Sequence[Value]) -> bool:
         """Whether the index contains the row: always, unless it is partial."""
-        return self._predicate is None or self._predicate(row) is True
+        return self.predicate is None or self.predicate(row) is True
 
     def values(self, row: Sequence[Value]) -> list[tuple[Value, ...]]:
         """The tuples of indexed values for which the row has entries."""

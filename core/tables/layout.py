@@ -11,12 +11,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_format import RowFormat
 from phantomdb.core._ext.rows.row_reader import (
     FROM_KEY, FROM_NOTHING, FROM_RECORD, FROM_ROW_KEY, FROM_WHOLE_RECORD, RowReader,
 )
-from phantomdb.core._ext.rows.row_writer import RowWriter
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.values.field_path import FieldPath
 from phantomdb.core._ext.values.record import RecordCodec
@@ -24,15 +23,14 @@ from phantomdb.core.catalog.objects import (
     FLEXIBLE_FIELDS, FLEXIBLE_KEY, ROW_ID, Column, IndexState, Table,
 )
 from phantomdb.core.query.plan import ROW_KEY, ROW_RECORD, FieldSource, Source
-from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
+from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.query.values.field_values import field_reader
 from phantomdb.core.tables.expiry import Expiry
 from phantomdb.core.tables.index_layout import ByteRange, IndexLayout, OrderedKeys, Row, picker
 from phantomdb.core.tables.row_triggers import triggers_of
-from phantomdb.core.values import Kind, Type, Value, class_of
+from phantomdb.core.values import Kind, Type, Value
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.document_index import DocumentIndex
     from phantomdb.core._ext.rows.document_rows import DocumentRows
     from phantomdb.core.tables.collections import CollectionRules
 
@@ -42,10 +40,10 @@ _NO_CONTEXT = EvaluationContext()    # expressions in a definition have no param
 class TableLayout:
     """The layout of the rows under one definition of a table."""
 
-    __slots__ = ("_dropped", "_pick_key", "_pick_record", "_pick_row", "after", "before_delete", "checks",
-                 "collection", "defaults", "expiry", "format", "generated", "has_hidden_key", "indexes",
+    __slots__ = ("_dropped", "_pick_key", "_pick_record", "_pick_row", "checks", "collection",
+                 "defaults", "expiry", "format", "generated", "has_hidden_key", "indexes",
                  "key_positions", "keys", "missing", "not_null", "positions", "record_codec", "record_positions",
-                 "table", "triggers", "writer")
+                 "table", "triggers")
 
     def __init__(self, table: Table) -> None:
         self.table = table
@@ -83,7 +81,7 @@ class TableLayout:
                             for check in sorted(table.checks, key=lambda check: check.name))
         self.generated = tuple((position, self._compiled(column.generated.bound))
                                for position, column in enumerate(columns) if column.generated is not None)
-        self.triggers, self.before_delete, self.after = triggers_of(table, self.positions)
+        self.triggers = triggers_of(table, self.positions)
         self.defaults = tuple(self._default(column) for column in columns)
         self.collection: CollectionRules | None = None
         if table.is_flexible:
@@ -91,34 +89,9 @@ class TableLayout:
             self.collection = CollectionRules(table)
         self.format = RowFormat(len(columns), self.keys.prefix, self.keys.codec,
                                 None if self.has_hidden_key else self.key_positions, self.record_codec,
-                                self.record_positions, self.missing)
-        # Writes rows without creating Python objects; None if some index is not plain.
-        self.writer = self._row_writer()
-
-    def _row_writer(self) -> RowWriter | None:
-        if self.after or self.before_delete:
-            return None
-        indexes, documents = [], []
-        for index in self.indexes:
-            if index.owns_by_value:
-                return None
-            if index.plain is not None:
-                indexes.append(index.plain)
-            elif (document_index := self._document_index(index)) is None:
-                return None
-            else:
-                documents.append(document_index)
-        if not self.keys.is_plain or self.keys.first_interval is not None:
-            return None
-        columns = [(*_taken_values(column.type), position not in self.not_null)
-                   for position, column in enumerate(self.table.columns)]
-        return RowWriter(self.format, columns, indexes, documents)
-
-    def _document_index(self, index: IndexLayout) -> DocumentIndex | None:
-        if not self.table.is_flexible:
-            return None
-        from phantomdb.core.tables.documents import document_index
-        return document_index(index, self.table)
+                                self.record_positions, self.missing,
+                                [self.keys.restore(self.key_positions.index(at)) if at in self.key_positions else None
+                                 for at in range(len(columns))])
 
     def reader(self, engine: Engine, sources: Sequence[Source | None]) -> RowReader:
         """Reads, for each row, the stored columns with these ids, and fields; ROW_KEY and ROW_RECORD stand for the
@@ -133,9 +106,10 @@ class TableLayout:
         names = [column.name for column in table.columns]
         if not table.is_flexible or names != [FLEXIBLE_KEY, FLEXIBLE_FIELDS] or table.checks or table.foreign_keys:
             return None
+        from phantomdb.core.tables.documents import document_index
         indexes = []
         for index in self.indexes:
-            converted = self._document_index(index)
+            converted = document_index(index, table)
             if converted is None or index.owns_by_value:
                 return None
             indexes.append(converted)
@@ -159,10 +133,10 @@ class TableLayout:
         position = self.table.record_columns.index(source)
         return FROM_RECORD, position, self.missing[position], None
 
-    def _compiled(self, expression: Any) -> Evaluator:
+    def _compiled(self, expression: Any) -> RowExpression:
         return compile_expression(expression, self.positions, _NO_CONTEXT)
 
-    def _default(self, column: Column) -> Evaluator | None:
+    def _default(self, column: Column) -> RowExpression | None:
         return None if column.default is None else self._compiled(column.default.bound)
 
     # ---- rows and bytes
@@ -208,22 +182,6 @@ class TableLayout:
             if layout.index.id == number:
                 return layout
         raise KeyError(number)
-
-
-def _taken_values(type_: Type) -> tuple[type | None, int | None]:
-    """(class, limit) of the values that a statement may store in a column of the type without conversion: see
-    RowWriter. The codecs refuse what the class cannot tell, such as a missing time zone."""
-    if type_.is_padded or type_.precision is not None or type_.enumeration is not None or type_.form or (
-            type_.kind is Kind.FLOAT and type_.bits != 64):
-        return None, None
-    if type_.kind is Kind.INT:
-        return int, None if type_.bits == 64 else (1 << (type_.bits - 1)) - 1
-    return class_of(type_.kind), type_.length
-
-
-def takes_values(type_: Type) -> bool:
-    """Whether some values can be stored in a column of the type without conversion."""
-    return _taken_values(type_)[0] is not None
 
 
 def _with_null(pick: Callable[[Sequence[Any]], tuple[Any, ...]]) -> Callable[[Sequence[Any]], tuple[Any, ...]]:

@@ -5,14 +5,15 @@
 """
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple, Protocol
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, Literal, Protocol
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
 from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
 
 Row = tuple[Any, ...]
+Event = Literal["INSERT", "UPDATE", "DELETE"]
 _NO_CONTEXT = EvaluationContext()    # expressions in a definition have no parameters or subqueries
 
 
@@ -23,64 +24,29 @@ class Routines(Protocol):
         """The row that the function returns; None: NULL."""
 
 
-class SkippedRow(Exception):
-    """Raised when a trigger suppresses the write of a row."""
-
-
-class CompiledTrigger(NamedTuple):
-    """`steps`: (position, new value, 0), or (None, condition, the step to continue at unless the condition is true)."""
-
-    on_insert: bool
-    on_update: bool
-    condition: Evaluator | None
-    steps: tuple[tuple[int | None, Evaluator, int], ...]
-
-    def change(self, row: list[Any], old: Sequence[Any] | None, _routines: Routines | None) -> None:
-        """Applies the trigger to `row`, which is about to be written; `old`: the row that it replaces, if any."""
-        if not (self.on_insert if old is None else self.on_update):
-            return
-        whole = [*row, *(old or [None] * len(row)), "INSERT" if old is None else "UPDATE"]
-        if self.condition is not None and self.condition(whole) is not True:
-            return
-        at = 0
-        while at < len(self.steps):
-            position, value, otherwise = self.steps[at]
-            result = value(whole)
-            at += 1
-            if position is not None:
-                row[position] = whole[position] = result
-            elif result is not True:
-                at = otherwise
-
-
 class BlockTrigger:
-    """A trigger whose function runs as a block."""
+    """A trigger whose function runs as a block. Its expressions read the new row, the old row, and the event."""
 
     def __init__(self, table: Table, trigger: Trigger, inputs: Mapping[int, int]) -> None:
         self.table, self.trigger = table, trigger
         self._condition = None if trigger.condition is None else _compiled(trigger.condition, inputs)
-        self._columns = [inputs[column] for column in trigger.columns]
+        self._columns = frozenset([inputs[column] for column in trigger.columns])
 
-    def is_for(self, new: Sequence[Any] | None, old: Sequence[Any] | None) -> bool:
-        """Whether the trigger is for this kind of change, and for the columns that an update has changed."""
+    def is_for(self, event: Event, assigned: Collection[int]) -> bool:
+        """Whether the trigger is for this kind of change, and for the columns that an update assigns."""
+        if event != "UPDATE":
+            return self.trigger.on_insert if event == "INSERT" else self.trigger.on_delete
+        return self.trigger.on_update and not (self._columns and self._columns.isdisjoint(assigned))
+
+    def fire(self, routines: Routines | None, new: Sequence[Any] | None, old: Sequence[Any] | None
+             ) -> Sequence[Any] | None:
+        """The row that the trigger returns; the unchanged row unless WHEN holds."""
+        if routines is None or (self._condition is not None and self._condition(_side_by_side(new, old)) is not True):
+            return old if new is None else new
         if new is None or old is None:
-            return self.trigger.on_delete if new is None else self.trigger.on_insert
-        return self.trigger.on_update and (
-            not self._columns or any(new[position] is not old[position] for position in self._columns))
-
-    def fire(self, routines: Routines | None, new: Sequence[Any] | None, old: Sequence[Any] | None) -> Row | None:
-        """The row that the trigger returns; the unchanged row if the trigger does not apply to this change."""
-        row = old if new is None else new
-        assert row is not None
-        trigger, width = self.trigger, len(row)
-        operation = "DELETE" if new is None else "INSERT" if old is None else "UPDATE"
-        if routines is None or not self.is_for(new, old):
-            return tuple(row)
-        if self._condition is not None and self._condition(
-                [*(new or [None] * width), *(old or [None] * width), operation]) is not True:
-            return tuple(row)
-        return routines.fire(self.table, trigger, operation, None if new is None else tuple(new),
-                             None if old is None else tuple(old))
+            return routines.fire(self.table, self.trigger, "DELETE", None, tuple(old or ())) if new is None else \
+                routines.fire(self.table, self.trigger, "INSERT", tuple(new), None)
+        return routines.fire(self.table, self.trigger, "UPDATE", tuple(new), tuple(old))
 
     def fire_once(self, routines: Routines | None, operation: str) -> None:
         """FOR EACH STATEMENT."""
@@ -88,55 +54,51 @@ class BlockTrigger:
                 [*[None] * (2 * len(self.table.columns)), operation]) is True):
             routines.fire(self.table, self.trigger, operation, None, None)
 
-    def change(self, row: list[Any], old: Sequence[Any] | None, routines: Routines | None) -> None:
-        """BEFORE INSERT OR UPDATE. SkippedRow: the function returns NULL."""
-        returned = self.fire(routines, row, old)
-        if returned is None:
-            raise SkippedRow
-        row[:] = returned
+
+class CompiledTrigger(BlockTrigger):
+    """A trigger BEFORE a change that consists of steps: (position, new value, 0), or (None, condition, the step to
+    continue at unless the condition is true)."""
+
+    def __init__(self, table: Table, trigger: Trigger, inputs: Mapping[int, int]) -> None:
+        super().__init__(table, trigger, inputs)
+        self._steps = [(None if step.column is None else inputs[step.column], _compiled(step.value, inputs),
+                        step.otherwise) for step in trigger.steps]
+
+    def fire(self, routines: Routines | None, new: Sequence[Any] | None, old: Sequence[Any] | None
+             ) -> Sequence[Any] | None:
+        whole = _side_by_side(new, old)
+        at = 0 if self._condition is None or self._condition(whole) is True else len(self._steps)
+        while at < len(self._steps):
+            position, value, otherwise = self._steps[at]
+            result = value(whole)
+            at += 1
+            if position is not None:
+                whole[position] = result
+            elif result is not True:
+                at = otherwise
+        return whole[:len(self.table.columns)]
 
 
-Triggers = tuple[CompiledTrigger | BlockTrigger, ...]
-
-
-def triggers_of(table: Table, positions: Mapping[int, int]) -> tuple[Triggers, tuple[BlockTrigger, ...],
-                                                                      tuple[BlockTrigger, ...]]:
-    """(for new rows before they are written, before a row is removed, after the statement), by name. Their expressions
-    read the new row, the old row, and the name of the operation."""
+def triggers_of(table: Table, positions: Mapping[int, int]) -> tuple[BlockTrigger, ...]:
+    """The enabled triggers of a table in the order in which they run: by name."""
     if not table.triggers:
-        return (), (), ()
-    inputs = _inputs(positions)
-    triggers = [trigger for trigger in _enabled(table) if trigger.on_insert or trigger.on_update or trigger.on_delete]
-    return (tuple([BlockTrigger(table, trigger, inputs) if trigger.is_block else _of_steps(trigger, inputs)
-                   for trigger in triggers if not trigger.is_after and (trigger.on_insert or trigger.on_update)]),
-            tuple([BlockTrigger(table, trigger, inputs) for trigger in triggers
-                   if trigger.on_delete and not trigger.is_after]),
-            tuple([BlockTrigger(table, trigger, inputs) for trigger in triggers if trigger.is_after]))
+        return ()
+    width = len(positions)
+    inputs = {**positions, **{OLD + number: width + position for number, position in positions.items()},
+              OPERATION: 2 * width}
+    return tuple([(BlockTrigger if trigger.is_block else CompiledTrigger)(table, trigger, inputs)
+                  for trigger in sorted(table.triggers, key=lambda trigger: trigger.name) if trigger.is_enabled])
 
 
 def fire_for_truncate(table: Table, routines: Routines | None, *, is_after: bool) -> None:
-    inputs = _inputs({column.id: position for position, column in enumerate(table.columns)})
-    for trigger in _enabled(table):
-        if trigger.on_truncate and trigger.is_after is is_after:
-            BlockTrigger(table, trigger, inputs).fire_once(routines, "TRUNCATE")
+    for trigger in triggers_of(table, {column.id: position for position, column in enumerate(table.columns)}):
+        if trigger.trigger.on_truncate and trigger.trigger.is_after is is_after:
+            trigger.fire_once(routines, "TRUNCATE")
 
 
-def _enabled(table: Table) -> list[Trigger]:
-    return sorted([trigger for trigger in table.triggers if trigger.is_enabled], key=lambda trigger: trigger.name)
-
-
-def _inputs(positions: Mapping[int, int]) -> dict[int, int]:
-    width = len(positions)
-    return {**positions, **{OLD + number: width + position for number, position in positions.items()},
-            OPERATION: 2 * width}
-
-
-def _of_steps(trigger: Trigger, inputs: Mapping[int, int]) -> CompiledTrigger:
-    condition = None if trigger.condition is None else _compiled(trigger.condition, inputs)
-    return CompiledTrigger(
-        trigger.on_insert, trigger.on_update, condition,
-        tuple([(None if step.column is None else inputs[step.column], _compiled(step.value, inputs), step.otherwise)
-               for step in trigger.steps]))
+def _side_by_side(new: Sequence[Any] | None, old: Sequence[Any] | None) -> list[Any]:
+    nulls = [None] * len(new or old or ())
+    return [*(new or nulls), *(old or nulls), "DELETE" if new is None else "INSERT" if old is None else "UPDATE"]
 
 
 def _compiled(stored: StoredExpression, inputs: Mapping[int, int]) -> Evaluator:

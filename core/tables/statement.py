@@ -1,4 +1,4 @@
-"""The row changes of one statement, and the checks that are possible only after all of them.
+"""The row changes of one statement, and the work that is possible only after all of them.
 
     statement = RowStatement(rows)
     writer = statement.writer(table id)
@@ -19,161 +19,141 @@ A failed statement leaves its changes behind: the caller must roll back to a sav
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.core.catalog.objects import Action, ForeignKey, Table
+from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
+from phantomdb.core.catalog.objects import Action, Table
 from phantomdb.core.query.errors import WrongObjectType
 from phantomdb.core.query.values.casts import caster
-from phantomdb.core.tables.constraints import Departure, Orphan, children_of
+from phantomdb.core.tables.constraints import Departure, Orphan, Reference
 from phantomdb.core.tables.rows import DEFAULT
-from phantomdb.core.tables.writer import Change, TableWriter
+from phantomdb.core.tables.writer import TableWriter
 
 if TYPE_CHECKING:
-    from phantomdb.core.tables.index_layout import Row
-    from phantomdb.core.tables.layout import TableLayout
-    from phantomdb.core.tables.row_triggers import BlockTrigger
     from phantomdb.core.tables.rows import RowTransaction
-    from phantomdb.core.values import Value
+    from phantomdb.core.tables.rules import TableRules
+
+T = TypeVar("T")
 
 
 class RowStatement:
-    """The writers of one statement, and the checks at its end."""
+    """The writers of one statement."""
 
-    __slots__ = ("_announced", "changes", "departures", "orphans", "rows", "writers")
+    __slots__ = ("_unfinished", "_writers", "rows")
 
     def __init__(self, rows: RowTransaction) -> None:
         self.rows = rows
-        self.writers: dict[int, TableWriter] = {}
-        self.changes: list[Change] = []                  # of tables with triggers
-        self._announced: list[Change] = []
-        self.departures: list[Departure] = []            # parents that no longer exist
-        self.orphans: list[Orphan] = []                  # children that had no parent when they were written
+        self._writers: dict[int, TableWriter] = {}
+        self._unfinished = Unfinished()
 
     def writer(self, table: int, *, is_upkeep: bool = False) -> TableWriter:
         """The statement's writer for the table, always the same. `is_upkeep`: the database itself rewrites or expires
         rows, which fires no triggers. UndefinedTable; WrongObjectType: a materialized view, unless it is upkeep."""
-        table_writer = self.writers.get(table)
-        if table_writer is None:
-            layout = self.rows.layout(table)
-            if layout.table.materialized is not None and not is_upkeep:
-                raise WrongObjectType(f'cannot change materialized view "{layout.table.name}"', table=layout.table.name)
-            table_writer = self.writers[table] = TableWriter(self.rows, layout, self.orphans, self.departures,
-                                                             self.changes, not is_upkeep)
-        return table_writer
-
-    def announce(self, layout: TableLayout, *, has_new: bool, has_old: bool) -> None:
-        """Says that the statement inserts, updates or deletes: triggers FOR EACH STATEMENT run even if no row
-        changes."""
-        if layout.after:
-            nulls = (None,) * len(layout.table.columns)
-            self._announced.append((layout, nulls if has_new else None, nulls if has_old else None))
+        writer = self._writers.get(table)
+        if writer is None:
+            rules = self.rows.layouts.rules(self.rows.catalog, table, fires_triggers=not is_upkeep)
+            if not is_upkeep:
+                require_changeable(rules.table)
+            writer = self._writers[table] = TableWriter(rules, self.rows, self._unfinished)
+        return writer
 
     def finish(self) -> None:
         """Completes postponed writes and runs all checks. UniqueViolation, ForeignKeyViolation, and the errors of
-        cascades."""
-        gone: list[Departure] = []
-        while True:
-            for writer in list(self.writers.values()):
-                writer.settle()
-            if not self.departures:
-                break
-            batch = list(self.departures)
-            self.departures.clear()
-            gone += _act_on_children(self, batch)
-        checks: list[Orphan | Departure] = [*gone, *self.orphans]
-        for check in checks:
-            if not self.rows.pending.defer(check):
-                check.verify(self.rows)
-        self.orphans.clear()
-        if self.changes or self._announced:
-            self._fire()
+        cascades and triggers."""
+        if self._writers:
+            finish(next(iter(self._writers.values())))
 
-    def _fire(self) -> None:
-        """Runs the triggers AFTER the changes."""
-        changes, announced, self._announced = list(self.changes), self._announced, []
-        self.changes.clear()
-        for layout, new, old in changes:
-            for trigger in layout.after:
-                if not trigger.trigger.for_statement:
-                    trigger.fire(self.rows.routines, new, old)
-        last: dict[tuple[int, str, bool, bool], tuple[BlockTrigger, Row | None, Row | None]] = {}
-        for layout, new, old in (*changes, *announced):
-            for trigger in layout.after:
-                if trigger.trigger.for_statement and trigger.is_for(new, old):
-                    last.setdefault((layout.table.id, trigger.trigger.name, new is None, old is None),
-                                    (trigger, new, old))
-        for trigger, new, old in last.values():
-            trigger.fire(self.rows.routines, new, old)
+
+def require_changeable(table: Table) -> None:
+    if table.materialized is not None:
+        raise WrongObjectType(f'cannot change materialized view "{table.name}"', table=table.name)
+
+
+def finish(writer: RowWriter) -> None:
+    """Does what a statement's writers have left unfinished; `writer` is one of them."""
+    unfinished, core, rows = writer.unfinished, writer.core, writer.rows
+    assert unfinished is not None
+    gone: dict[Reference, list[Departure]] = {}
+    while unfinished.waiting or unfinished.departures:
+        for rules, *item in _taken(unfinished.waiting):
+            _writer(writer, rules).write_waiting(*item)
+        _act_on_children(writer, _taken(unfinished.departures), gone)
+    for reference, departures in gone.items():
+        if reference.is_deferrable and rows is not None:
+            departures = [departure for departure in departures if not rows.pending.defer(departure)]
+        reference.verify_departures(core, rows, departures)
+    if unfinished.orphans:
+        for reference, row_key in _taken(unfinished.orphans):
+            if not (reference.is_deferrable and rows is not None and rows.pending.defer(
+                    Orphan(reference.child.table.id, reference.key.name, row_key))):
+                reference.verify_orphan(core, rows, row_key)
+    if rows is not None:
+        for triggers, new, old in _taken(unfinished.changes):
+            for trigger in triggers:
+                trigger.fire(rows.routines, new, old)
+        if unfinished.operations:
+            once = {item: None for operation in unfinished.operations for item in operation.after_statement}
+            unfinished.operations.clear()
+            for trigger, event in once:
+                trigger.fire_once(rows.routines, event)
+
+
+def _taken(items: list[T]) -> list[T]:
+    """Empties the list, and returns what it had."""
+    taken = items.copy()
+    items.clear()
+    return taken
+
+
+def _writer(first: RowWriter, rules: TableRules) -> RowWriter:
+    """A writer for another table in the same statement."""
+    if first.rows is not None and rules is not first.rules:
+        first.rows.fence_all([rules.number, *(key.target for key in rules.table.foreign_keys)], writes=True)
+    return RowWriter(rules, first.core, first.rows, first.numbers, first.unfinished)
 
 
 # -------------------------------------------------------------------- actions of foreign keys
 
-class _Change:
-    """The planned change of one child: its new values, or None to delete it."""
-
-    __slots__ = ("defaulted", "old", "values")
-
-    def __init__(self, old: Row) -> None:
-        self.old = old
-        self.values: list[Any] | None = list(old)
-        self.defaulted: list[str] = []                       # foreign keys whose columns are set to their defaults
-
-
-def _act_on_children(statement: RowStatement, batch: Iterable[Departure]) -> list[Departure]:
-    """Applies the actions of the foreign keys to the children, and returns the departures that only need verifying. All
-    children are found before the first is changed, because an update may exchange the keys of two parents."""
-    rows = statement.rows
-    by_key: dict[tuple[int, str, bool], list[Departure]] = {}
-    for departure in batch:
-        by_key.setdefault((departure.table, departure.name, departure.became is None), []).append(departure)
-    left: list[Departure] = []
-    changes: dict[tuple[int, bytes], _Change] = {}
-    for (_, _, is_delete), departures in by_key.items():
-        foreign_key = departures[0].constraint(rows)
-        assert foreign_key is not None
-        child, key = foreign_key
-        action = key.on_delete if is_delete else key.on_update
+def _act_on_children(first: RowWriter, batch: Iterable[tuple[Reference, Departure]],
+                     gone: dict[Reference, list[Departure]]) -> None:
+    """Applies the actions of the foreign keys to the children, and adds to `gone` the departures that only need
+    verifying. All children are found before the first is changed, because an update may exchange the keys of two
+    parents."""
+    core, rows = first.core, first.rows
+    by_key: dict[tuple[Reference, bool], list[Departure]] = {}
+    for reference, departure in batch:
+        by_key.setdefault((reference, departure.became is None), []).append(departure)
+    changes: dict[int, dict[bytes, dict[int, object] | None]] = {}   # table -> row key -> new values; None: delete
+    for (reference, is_delete), departures in by_key.items():
+        action = reference.key.on_delete if is_delete else reference.key.on_update
         if action is Action.NO_ACTION:
-            left += departures
+            gone.setdefault(reference, []).extend(departures)
         elif action is Action.RESTRICT:
-            for departure in departures:
-                departure.refuse_children(rows, child, key)
-        else:
-            for departure, row_key, row in children_of(rows, child, key, departures):
-                change = changes.setdefault((child.id, row_key), _Change(row))
-                _plan_change(rows, change, child, key, action, departure.became)
-    for (table, row_key), change in changes.items():
-        _apply(statement, table, row_key, change)
-    return left
+            reference.refuse_children(core, rows, departures)
+        elif children := reference.children(core, rows, departures):
+            of_table = changes.setdefault(reference.child.table.id, {})
+            for departure, row_key in children:
+                if action is Action.CASCADE and is_delete:
+                    of_table[row_key] = None
+                elif (values := of_table.setdefault(row_key, {})) is not None:
+                    new = _new_values(reference, action, departure)
+                    values.update(zip(reference.child_positions, new, strict=True))
+            if action is Action.SET_DEFAULT:                 # the default may be the value that was just removed
+                gone.setdefault(reference, []).extend(departures)
+    for table, of_table in changes.items():
+        rules = first.rules.of_table(table)
+        writer = _writer(first, rules)
+        for row_key, values in of_table.items():
+            if values is None:
+                writer.delete_one(rules.deleting(), row_key)
+            else:
+                writer.update_one(rules.updating(tuple(values)), row_key, tuple(values.values()), ())
 
 
-def _plan_change(rows: RowTransaction, change: _Change, child: Table, key: ForeignKey, action: Action,
-                 became: tuple[Value, ...] | None) -> None:
-    if action is Action.CASCADE and became is None:
-        change.values = None
-    if change.values is None:
-        return
-    layout = rows.layout(child.id)
-    positions = [layout.positions[number] for number in key.columns]
-    values: Sequence[Any] = [None] * len(positions)
-    if action is Action.SET_DEFAULT:
-        values = [DEFAULT] * len(positions)
-        change.defaulted.append(key.name)
-    elif action is Action.CASCADE:
-        assert became is not None
-        target = rows.catalog.table(key.target)
-        values = [caster(target.column_by_id(other).type, child.columns[at].type, False)(value)
-                  for at, other, value in zip(positions, key.target_columns, became, strict=True)]
-    for at, value in zip(positions, values, strict=True):
-        change.values[at] = value
-
-
-def _apply(statement: RowStatement, table: int, row_key: bytes, change: _Change) -> None:
-    writer = statement.writer(table)
-    if change.values is None:
-        writer.remove(row_key, change.old)
-        return
-    row = writer.replace(row_key, change.old, change.values)
-    if change.defaulted:             # check the new parent, too: the default may be the value that was just removed
-        new_key = row_key if writer.layout.has_hidden_key else writer.layout.row_key(row)
-        statement.orphans += [Orphan(table, name, new_key) for name in change.defaulted]
+def _new_values(reference: Reference, action: Action, departure: Departure) -> Sequence[object]:
+    if action is not Action.CASCADE:
+        return [DEFAULT if action is Action.SET_DEFAULT else None] * len(reference.child_positions)
+    assert departure.became is not None
+    sources, targets = reference.parent.table.columns, reference.child.table.columns
+    return [caster(sources[source].type, targets[target].type, False)(value) for source, target, value in zip(
+        reference.parent_positions, reference.child_positions, departure.became, strict=True)]

@@ -87,7 +87,7 @@ def _remove(rows: RowTransaction, layout: TableLayout, row_keys: list[bytes]) ->
         if record is not None:
             row = layout.decode(key, record)
             if not layout.expiry.is_alive(row, rows.now):
-                gone.append((row_key, row))
+                gone.append(row_key)
     rows.pending.set_mode(None, False)                       # nobody could fix what a deferred check finds
     is_parent = any(key.target == layout.table.id for key in layout.table.foreign_keys) or (
         bool(rows.catalog.referencing(layout.table.id)))
@@ -99,8 +99,8 @@ def _remove(rows: RowTransaction, layout: TableLayout, row_keys: list[bytes]) ->
         mark, statement = rows.transaction.core.mark(), RowStatement(rows)
         writer = statement.writer(layout.table.id, is_upkeep=True)
         try:
-            for row_key, row in some:
-                writer.remove(row_key, row)
+            for row_key in some:
+                writer.delete(row_key)
             statement.finish()
             removed += len(some)
         except IntegrityViolation:

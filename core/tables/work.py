@@ -39,7 +39,7 @@ from phantomdb.core.catalog.work import (
 from phantomdb.core.query.errors import UniqueViolation
 from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.tables import violations
-from phantomdb.core.tables.constraints import Outgoing
+from phantomdb.core.tables.constraints import reference_of
 from phantomdb.core.tables.documents import document_index
 from phantomdb.core.tables.index_layout import IndexLayout
 from phantomdb.core.tables.layout import TableLayout
@@ -135,7 +135,7 @@ def _add_entries(rows: RowTransaction, writer: TableWriter, index: IndexLayout, 
         if is_alive is None or is_alive(row):
             writer.add_entries(index, row, row_key)
         else:
-            writer.remove(row_key, row)                      # so that every stored row has its entries
+            writer.delete(row_key)                           # so that every stored row has its entries
         count += 1
         start = key + b"\0"
     return count, start if count == SLOW_BATCH_ROWS else None
@@ -148,7 +148,7 @@ def _fill(rows: RowTransaction, item: FillColumn) -> None:
     for row_key, row in rows.scan(layout):
         values: list[object] = list(row)
         values[position] = DEFAULT
-        writer.replace(row_key, row, values)
+        writer.update(row_key, row, values)
     statement.finish()
 
 
@@ -198,9 +198,9 @@ def _validate(rows: RowTransaction, item: ValidateNotNull | ValidateCheck | Vali
             if holds(row) is False:
                 raise violations.check_of_some_row(table, item.name)
     else:
-        outgoing = Outgoing(rows, table, next(key for key in table.foreign_keys if key.name == item.name))
+        reference = reference_of(rows, table, next(key for key in table.foreign_keys if key.name == item.name))
         for _, row in rows.scan(layout):
-            outgoing.verify(row)
+            reference.require_parent(rows.transaction.core, rows, row)
 
 
 # -------------------------------------------------------------------- in steps

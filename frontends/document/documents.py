@@ -274,7 +274,7 @@ class RowDocuments(Documents):
         row = self._row(match)
         if row is not None:
             with translated(self.table):
-                if not self.writer.delete(match.row_key, row):
+                if not self.writer.delete(match.row_key):
                     return False
             self.changed_count += 1
         return True

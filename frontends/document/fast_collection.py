@@ -58,7 +58,7 @@ class FastCollection(FastChange):
         """Runs `work` in a transaction: (result,). None: nothing was changed, take the general path."""
         changed = 0
 
-        def apply(core: TransactionCore, _parameters: Any) -> tuple[T]:
+        def apply(core: TransactionCore, _parameters: Any, _rows: object = None) -> tuple[T]:
             nonlocal changed
             documents = PlainDocuments(core, session.engine, self.documents, session.rows)
             documents.check = check_of(session)
@@ -93,7 +93,7 @@ class FastCollection(FastChange):
             return None
         plain = self._plain
 
-        def apply(core: TransactionCore, _parameters: Any) -> tuple[int, int] | None:
+        def apply(core: TransactionCore, _parameters: Any, _rows: object = None) -> tuple[int, int] | None:
             entry = plain.get(core, identity, ROWS)
             if entry is None:
                 return 0, 0

@@ -23,7 +23,6 @@ from phantomdb.core.query.errors import RowNotWanted
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import DEFAULT, get_validated
 from phantomdb.core.tables.statement import RowStatement
-from phantomdb.core.tables.writer import TableWriter
 from phantomdb.core.values import array
 from phantomdb.frontends.graphql.compiler import Compiler, RowSource, Run, Selection
 from phantomdb.frontends.graphql.conditions import Slot, value_of
@@ -87,7 +86,7 @@ class MutationWriter:
             row = writer.insert(_changed(entity, values)(None))
             if row is None:
                 raise RowNotWanted(table=entity.table.name)
-            written.append((writer.last_key(row), row))
+            written.append((writer.last_key, row))
             for name, relation in entity.relations.items():
                 below = item.get(name)
                 if below is not None and not relation.refers:
@@ -110,9 +109,9 @@ class MutationWriter:
                 row = writer.insert(_changed(entity, values)(None))
                 if row is None:
                     raise RowNotWanted(table=entity.table.name)
-                written.append((writer.last_key(row), row))
+                written.append((writer.last_key, row))
             elif (row := writer.update(key, old, _changed(entity, values)(old))) is not None:
-                written.append((_key_after(writer, key, row), row))
+                written.append((writer.last_key, row))
             elif all(key != earlier for earlier, _ in written):
                 raise RowNotWanted(table=entity.table.name)
             else:
@@ -153,7 +152,7 @@ class MutationWriter:
             old = self._run.rows.get(writer.layout, key)
             row = None if old is None else writer.update(key, old, change(old))
             if old is not None and row is not None:
-                updated.append((_key_after(writer, key, row), old, row))
+                updated.append((writer.last_key, old, row))
         self._note(entity, len(updated))
         for _, old, row in updated:
             self._write_related(entity, changes, old, row)
@@ -162,8 +161,7 @@ class MutationWriter:
     def delete(self, entity: Entity, keys: Sequence[bytes]) -> set[bytes]:
         """Returns the keys of the rows that a trigger has kept."""
         writer = self._statement.writer(entity.table.id)
-        kept = {key for key in keys
-                if (old := self._run.rows.get(writer.layout, key)) is not None and not writer.delete(key, old)}
+        kept = {key for key in keys if not writer.delete(key) and self._run.rows.get(writer.layout, key) is not None}
         self._note(entity, len(keys) - len(kept))
         return kept
 
@@ -275,11 +273,6 @@ def _refer(relation: Relation, values: Values, target: Entity, row: Row | None) 
         if (own.column, own.path) in values:
             raise GraphQLError(f"{relation.name} and {own.name} are both given: leave one of them out")
         values[own.column, own.path] = None if row is None else _value_of(target, row, other)
-
-
-def _key_after(writer: TableWriter, key: bytes, row: Row) -> bytes:
-    """The key of an updated row that had `key` before."""
-    return key if writer.layout.has_hidden_key else writer.layout.row_key(row)
 
 
 def _value_of(entity: Entity, row: Row, attribute: Attribute) -> Any:

@@ -64,6 +64,7 @@ class SqlSession(BaseSqlSession):
         if session.scope is not self._scope:
             self._fast, self._scope = self._plans.fast(session), session.scope
         if (parameters.__class__ is tuple or parameters.__class__ is list) and session.only_executor is None:
+            self.configuration.text = text
             fast = self._fast.get(text)
             if fast is not None and (result := fast.run(session, parameters)) is not None:
                 return result

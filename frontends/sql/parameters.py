@@ -2,13 +2,13 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Collection, Mapping, Sequence
-from decimal import Decimal
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 from phantomdb.core.query.builder import type_of_value
 from phantomdb.core.query.errors import UndefinedParameter
-from phantomdb.core.values import BIGINT, INT, TYPES_BY_CLASS, Interval, Kind, Type, array, uuid_class
+from phantomdb.core.query.values.parameters import bound_value, is_wide
+from phantomdb.core.values import BIGINT, INT, TYPES_BY_CLASS, Kind, Type, array, uuid_class
 
 Parameters = Sequence[Any] | Mapping[str, Any]
 
@@ -121,29 +121,4 @@ def fast_key(text: str, parameters: Parameters) -> tuple[Any, ...] | None:
 
 def parameter_values(keys: Sequence[int | str], parameters: Parameters) -> list[Any]:
     untyped: Any = parameters
-    return [_value(untyped[key]) for key in keys]
-
-
-def _value(value: Any) -> Any:
-    """A parameter as a value of the type that it was bound with (type_of_value)."""
-    convert = _CONVERSIONS.get(value.__class__)
-    return value if convert is None else convert(value)
-
-
-def is_wide(value: Any) -> bool:
-    """Whether it is a whole number over 64 bits: it was bound as a numeric."""
-    return type(value) is int and not -1 << 63 <= value < 1 << 63
-
-
-def _items(items: Sequence[Any]) -> list[Any]:
-    classes = set(map(type, items))
-    if classes == {str} or (classes == {int} and not is_wide(min(items)) and not is_wide(max(items))):
-        return list(items)                                   # long lists of identifiers
-    return [_value(item) for item in items]
-
-
-_CONVERSIONS: dict[type, Callable[[Any], Any]] = {
-    int: lambda value: Decimal(value) if is_wide(value) else value,
-    datetime.timedelta: lambda value: Interval(0, value.days, value.seconds * 1_000_000 + value.microseconds),
-    bytearray: bytes, memoryview: bytes,
-    list: _items, tuple: _items}
+    return [bound_value(untyped[key]) for key in keys]

@@ -99,7 +99,7 @@ class House:
         with self.work() as made:
             for row_key, row in list(made.rows.scan(made.rows.layout(table))):
                 if test(row):
-                    made.writer(table).delete(row_key, row)
+                    made.writer(table).delete(row_key)
 
     def check(self, table: int) -> None:
         """Every index has the entries of the rows that are there, and no others."""

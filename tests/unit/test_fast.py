@@ -16,6 +16,7 @@ import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.fast.statements import FastChange
+from phantomdb.core.query.fast.changes import SessionChange
 from phantomdb.core.query.fast.queries import FastQuery
 from phantomdb.core.query.errors import (
     CheckViolation, NotNullViolation, QueryError, ReadOnlyTransaction, TransactionAborted, UniqueViolation,
@@ -145,10 +146,10 @@ def test_it_is_fast_and_says_the_same(db: phantomdb.Database, runs: list[bool], 
 def test_it_is_not_fast(db: phantomdb.Database, text: str) -> None:
     sql = opened(db)
     made = sql.bind(sql._plans.statements(text)[0], (1,)).fast
-    assert made is None or isinstance(made, FastQuery | FastChange)       # the row executor's
+    assert made is None or isinstance(made, FastQuery | FastChange | SessionChange)       # the row executor's
 
 
-def test_tables_that_are_not_written_fast(db: phantomdb.Database) -> None:
+def test_only_the_time_and_the_like_need_a_session(db: phantomdb.Database) -> None:
     sql = opened(db)
     sql.execute("""
         CREATE TABLE parent (id integer PRIMARY KEY, x integer);
@@ -158,15 +159,13 @@ def test_tables_that_are_not_written_fast(db: phantomdb.Database) -> None:
         CREATE TABLE moment (id integer PRIMARY KEY, x timestamp DEFAULT now());
         CREATE TABLE lower (id integer PRIMARY KEY, x text);
         CREATE INDEX lower_x ON lower (lower(x))""")
-    wanted = {"INSERT INTO parent VALUES (?, 1)": True, "DELETE FROM parent WHERE id = ?": False,
-              "UPDATE parent SET x = 1 WHERE id = ?": True, "UPDATE parent SET id = 1 WHERE id = ?": False,
-              "INSERT INTO child VALUES (?, 1)": True, "UPDATE child SET parent = 1 WHERE id = ?": True,
-              "DELETE FROM child WHERE id = ?": True, "INSERT INTO made VALUES (?, 1)": True,
-              "INSERT INTO serial (x) VALUES (?)": True, "INSERT INTO serial VALUES (1, ?)": True,
-              "INSERT INTO moment VALUES (?)": False,
-              "INSERT INTO lower VALUES (?, 'x')": False, "SELECT x FROM lower WHERE id = ?": True}
-    for text, is_fast in wanted.items():
-        assert (sql.bind(sql._plans.statements(text)[0], (1,)).fast is not None) is is_fast, text
+    for text in ("INSERT INTO parent VALUES (?, 1)", "DELETE FROM parent WHERE id = ?",
+                 "UPDATE parent SET id = 1 WHERE id = ?", "INSERT INTO child VALUES (?, 1) ON CONFLICT DO NOTHING",
+                 "INSERT INTO serial (x) VALUES (?)", "INSERT INTO lower VALUES (?, 'x')",
+                 "INSERT INTO made VALUES (?, 1)", "INSERT INTO moment VALUES (?, NULL)",
+                 "DELETE FROM moment WHERE id = ?"):
+        assert isinstance(sql.bind(sql._plans.statements(text)[0], (1,)).fast, FastChange), text
+    assert isinstance(sql.bind(sql._plans.statements("INSERT INTO moment VALUES (?)")[0], (1,)).fast, SessionChange)
 
 
 # -------------------------------------------------------------------- the same as the general path

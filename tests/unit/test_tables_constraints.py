@@ -98,7 +98,7 @@ def test_actions(house: House, is_indexed: bool, action: Action, after_delete: A
 def test_the_default_may_be_what_went(house: House) -> None:
     parent, child = family(house, on_delete=Action.SET_DEFAULT)
     house.insert(child, (1, 0))
-    with pytest.raises(ForeignKeyViolation, match="insert or update"):
+    with pytest.raises(ForeignKeyViolation, match="update or delete"):
         house.delete(parent, lambda row: row[0] == 0)
     assert len(house.rows(parent)) == 3
 
@@ -215,7 +215,7 @@ def test_a_deferred_key_is_checked_at_commit(house: House) -> None:
         first.finish()
         second.writer(parent).insert((4, "four"))
         (row_key, row), = [found for found in rows.scan(rows.layout(child)) if found[1][0] == 50]
-        second.writer(child).delete(row_key, row)
+        second.writer(child).delete(row_key)
         second.finish()
     assert house.rows(child)[-1] == (40, 4)
     check(house, parent, child)
@@ -273,7 +273,7 @@ def test_a_deferred_unique_key(house: House, is_deferred: bool) -> None:
         statement = RowStatement(rows)
         for row_key, row in list(rows.scan(rows.layout(table))):
             if row[0] in (1, 3):
-                statement.writer(table).delete(row_key, row)
+                statement.writer(table).delete(row_key)
         statement.finish()
     assert house.rows(table) == [(2, 2), (4, 1)]
     house.check(table)
@@ -356,7 +356,7 @@ def test_a_child_that_comes_while_its_parent_goes(house: House, isolation: Any) 
     with pytest.raises(RetryableConflict), house.work(isolation=isolation) as made:
         for row_key, row in list(made.rows.scan(made.rows.layout(parent))):
             if row[0] == 0:
-                made.writer(parent).delete(row_key, row)
+                made.writer(parent).delete(row_key)
         made.statement.finish()
         house.insert(child, (40, 0), isolation=isolation)
 

@@ -231,7 +231,7 @@ def test_writers_at_the_same_time(house: House, monkeypatch: pytest.MonkeyPatch)
                         elif step % 3:
                             made.writer(table).update(row_key, row, (row[0], step))
                         else:
-                            made.writer(table).delete(row_key, row)
+                            made.writer(table).delete(row_key)
                 except (RetryableConflict, UniqueViolation):
                     pass
         except BaseException as error:

@@ -12,10 +12,9 @@ from phantomdb.core.catalog.constraints import CheckDefinition, KeyDefinition
 from phantomdb.core.catalog.definition import SequenceDefinition
 from phantomdb.core.catalog.objects import IndexColumn
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.query.errors import CardinalityViolation, CheckViolation, NotNullViolation, UniqueViolation
+from phantomdb.core.query.errors import CheckViolation, NotNullViolation, UniqueViolation
 from phantomdb.core.tables.indexes import fetch, find, scan_index
 from phantomdb.core.tables.rows import DEFAULT
-from phantomdb.core.tables.writer import OnConflict
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, JSON, NUMERIC, TEXT, TIMESTAMPTZ, array, char, decimal
 
 
@@ -160,7 +159,7 @@ def test_a_row_is_changed_once_in_a_statement(house: House, item: int) -> None:
         (row_key, row), = made.rows.scan(writer.layout)
         assert writer.update(row_key, row, (2, "a", 2, None)) == (2, "a", 2, None)
         assert writer.update(row_key, row, (1, "z", 3, None)) is None
-        assert not writer.delete(row_key, row)
+        assert not writer.delete(row_key)
     assert house.rows(item) == [(2, "a", 2, None)]
     house.check(item)
 
@@ -178,45 +177,6 @@ def test_rollback_of_one_statement(house: House, item: int) -> None:
             second.writer(item).insert((3, "a", 1, None))
     assert [row[0] for row in house.rows(item)] == [1]
     house.check(item)
-
-
-# ---- ON CONFLICT
-
-def test_on_conflict_do_nothing(house: House, item: int) -> None:
-    name_key = house.definition(item).indexes[0].id
-    house.insert(item, (1, "a", 1, None))
-    with house.work() as made:
-        writer = made.writer(item)
-        assert writer.insert((1, "b", 0, None), OnConflict()) is None
-        assert writer.insert((2, "a", 0, None), OnConflict()) is None
-        assert writer.insert((2, "a", 0, None), OnConflict(name_key)) is None
-        assert writer.insert((1, "c", 0, None), OnConflict(item)) is None
-        assert writer.insert((2, "b", 0, None), OnConflict(name_key)) == (2, "b", 0, None)
-        assert writer.insert((2, "b", 0, None), OnConflict(item)) is None
-    with pytest.raises(UniqueViolation, match="item_pkey"), house.work() as made:
-        made.writer(item).insert((1, "z", 0, None), OnConflict(name_key))
-    assert house.rows(item) == [(1, "a", 1, None), (2, "b", 0, None)]
-    house.check(item)
-
-
-def test_on_conflict_do_update(house: House, item: int) -> None:
-    house.insert(item, (1, "a", 1, "old"), (2, "b", 1, "old"))
-
-    def add(existing: tuple[Any, ...], given: tuple[Any, ...]) -> Any:
-        return None if given[3] == "skip" else (*existing[:2], existing[2] + given[2], given[3])
-
-    rule = OnConflict(item, add)
-    with house.work() as made:
-        writer = made.writer(item)
-        assert writer.insert((1, "x", 10, "new"), rule) == (1, "a", 11, "new")
-        assert writer.insert((2, "x", 10, "skip"), rule) is None
-        assert writer.insert((3, "c", 10, "new"), rule) == (3, "c", 10, "new")
-    assert house.rows(item) == [(1, "a", 11, "new"), (2, "b", 1, "old"), (3, "c", 10, "new")]
-    house.check(item)
-    for ids in ((1, 1), (4, 4)):
-        with pytest.raises(CardinalityViolation, match="cannot affect row a second time"), house.work() as made:
-            for number in ids:
-                made.writer(item).insert((number, f"n{number}", 1, "t"), rule)
 
 
 # ---- kinds of indexes

@@ -12,6 +12,7 @@ cdef class FreeKeys:                 # of the rows that one call adds to a table
     cdef bint has_looked_up          # `next_taken` is valid; if it is empty, all keys are free
     cdef uint32_t in_order           # rows since one came out of order, or a lookup did not pay off
     cdef uint32_t served             # rows that the last lookup has served
+    cdef bint has_served             # a lookup has shown keys to be free, which WrittenKeys then lacks
     cdef int64_t last_number
     cdef bint is_run                 # `last` is the end of the range of the read set at run_index
     cdef size_t run_index

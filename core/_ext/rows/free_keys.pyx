@@ -62,13 +62,13 @@ cdef class FreeKeys:
         if is_free:
             self.served += 1
             self.remember(core, key, key_size, follows)
+            self.has_served = True
         else:
             self.is_run = False
-            if is_taken(core, key, key_size, written):
-                return True
+            is_free = not is_taken(core, key, key_size, NULL if self.has_served else written)
         self.last.size, self.last_number = 0, number
         checked(buffer_append(&self.last, key, key_size))
-        return False
+        return not is_free
 
     cdef int look_up(self, TransactionCore core, const char *key, size_t key_size) except -1:
         """Finds the next key that is taken."""

@@ -54,12 +54,16 @@ class ParameterResult(RowExpression):
 class ParameterTypes:
     """Tests whether parameters have the types that a statement was bound with. `rules` has a tuple for each: its class
     (None: any); whether it may be None or an integer of another width; the width otherwise required of an integer, 32
-    or 64; whether a timestamp must have a time zone (None: not checked)."""
+    or 64; whether a timestamp must have a time zone (None: not checked); a function for values of other classes, which
+    returns the value to use, or None if it has another type."""
 
-    def __new__(cls, rules: Sequence[tuple[type | None, bool, int, bool | None]]) -> Self: ...
-    def __call__(self, parameters: Sequence[Any]) -> bool: ...
-    def all(self, rows: Iterable[Sequence[Any]]) -> bool:
-        """Whether every row of parameters has these types."""
+    def __new__(cls, rules: Sequence[tuple[type | None, bool, int, bool | None, Callable[[object], object] | None]]
+                ) -> Self: ...
+    def __call__(self, parameters: Sequence[Any]) -> Sequence[Any] | None:
+        """The values to use; None: they have other types."""
+    def __len__(self) -> int: ...
+    def all(self, rows: Iterable[Sequence[Any]]) -> list[Sequence[Any]] | None:
+        """The same for each row of parameters."""
 
 class FunctionValue(RowExpression):
     """A function of the arguments' values. Strict: NULL when one of them is."""

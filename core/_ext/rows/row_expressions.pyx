@@ -195,20 +195,22 @@ cdef struct ParameterRule:
 cdef class ParameterTypes:
     """Tests whether parameters have the types that a statement was bound with. `rules` has a tuple for each: its class
     (None: any); whether it may be None or an integer of another width; the width otherwise required of an integer, 32
-    or 64; whether a timestamp must have a time zone (None: not checked)."""
+    or 64; whether a timestamp must have a time zone (None: not checked); a function for values of other classes, which
+    returns the value to use, or None if it has another type."""
 
     cdef list value_classes
+    cdef list takers
     cdef Py_ssize_t count
     cdef ParameterRule *rules
 
     def __cinit__(self, rules):
         cdef Py_ssize_t i
-        self.value_classes = [rule[0] for rule in rules]
+        self.value_classes, self.takers = [rule[0] for rule in rules], [rule[4] for rule in rules]
         self.count = len(self.value_classes)
         self.rules = <ParameterRule *> calloc(self.count + 1, sizeof(ParameterRule))
         if self.rules == NULL:
             raise MemoryError()
-        for i, (value_class, is_free, bits, has_zone) in enumerate(rules):
+        for i, (value_class, is_free, bits, has_zone, _) in enumerate(rules):
             self.rules[i].value_class = NULL if value_class is None else <PyObject *> value_class
             self.rules[i].is_free, self.rules[i].bits = is_free, bits
             self.rules[i].zone = -1 if has_zone is None else has_zone
@@ -217,40 +219,44 @@ cdef class ParameterTypes:
         free(self.rules)
 
     def __call__(self, parameters):
-        return self.fits(parameters)
+        return self.values(parameters)
+
+    def __len__(self):
+        return self.count
 
     def all(self, rows):
-        """Whether every row of parameters has these types."""
+        cdef list taken = []
         for parameters in rows:
-            if not self.fits(parameters):
-                return False
-        return True
+            if (values := self.values(parameters)) is None:
+                return None
+            taken.append(values)
+        return taken
 
-    cdef bint fits(self, object parameters) except -1:
+    cdef object values(self, object parameters):
         cdef const ParameterRule *rule
         cdef Py_ssize_t i
-        cdef object value
+        cdef object value, values = parameters
         cdef int overflow = 0
         cdef long long number
         if (type(parameters) is not tuple and type(parameters) is not list) or len(parameters) != self.count:
-            return False
+            return None
         for i in range(self.count):
-            rule = &self.rules[i]
-            value = <object> PyTuple_GET_ITEM(parameters, i) if type(parameters) is tuple else \
-                <object> PyList_GET_ITEM(parameters, i)
-            if rule.value_class == NULL:
+            rule, value = &self.rules[i], item_at(parameters, i)
+            if rule.value_class == NULL or (value is None and rule.is_free):
                 continue
             if type(value) is not <object> rule.value_class:
-                if value is None and rule.is_free:
-                    continue
-                return False
-            if type(value) is int:
+                if (take := self.takers[i]) is None or (value := take(value)) is None:
+                    return None
+                if values is parameters:
+                    values = list(parameters)
+                values[i] = value
+            elif type(value) is int:
                 number = PyLong_AsLongLongAndOverflow(value, &overflow)
                 if overflow or (not rule.is_free and (-0x80000000LL <= number <= 0x7FFFFFFFLL) != (rule.bits == 32)):
-                    return False
+                    return None
             elif rule.zone >= 0 and (value.tzinfo is not None) != rule.zone:
-                return False
-        return True
+                return None
+        return values
 
 
 # -------------------------------------------------------------------- functions

@@ -34,12 +34,15 @@ cdef class RowFormat:
     cdef uint32_t *key_positions     # [keys.count] in the row
     cdef int64_t *record_positions   # [records.count] in the row; -1: of a dropped column
     cdef RowValues missing           # of fields that a record was written without, in the order of the record
+    cdef tuple restores              # [count]: a function from the key's form of a value to the value, or None
     # Reads the values of a stored row; those in its key only if `with_key`. Returns a status.
     cdef int read(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size, bint with_key,
                   RowValues *out) noexcept nogil
     # Append the whole key (not of a table with a hidden one) and the record. A status.
     cdef int put_key(self, const RowValues *values, Buffer *out) noexcept nogil
     cdef int put_record(self, const RowValues *values, Buffer *out) noexcept nogil
+    # A row with Python's values at `positions` (None: at all), and None elsewhere.
+    cdef list decode(self, const RowValues *values, tuple positions)
 
 cdef class ColumnIndex:              # an index over columns that has one entry for each row
     cdef bytes prefix                # of all its keys: ROWS_PREFIX and its id
@@ -56,8 +59,10 @@ cdef class ColumnIndex:              # an index over columns that has one entry 
     cdef int append_entry(self, const RowValues *values, const char *row_key, size_t row_key_size, Buffer *bytes,
                           Buffer *entries) noexcept nogil
     cdef bint has_null(self, const RowValues *values) noexcept nogil
-    cdef bint differs(self, const RowValues *one, const RowValues *other) noexcept nogil
     cdef bint has_any(self, const uint32_t *positions, uint32_t count) noexcept nogil
+
+# Whether two rows have different bytes at one of the positions.
+cdef bint differ(tuple positions, const RowValues *one, const RowValues *other) except -1
 
 # Deletes all entries that append_entry() has collected, in key order.
 cdef int delete_sorted(TransactionCore core, const Buffer *bytes, Buffer *entries) except -1

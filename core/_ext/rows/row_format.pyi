@@ -1,5 +1,5 @@
 """What the store keeps of a row: its key, its record, its entries in indexes, made from the bytes of the values."""
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Self
 
 from phantomdb.core._ext.storage.transaction import TransactionCore
@@ -9,10 +9,11 @@ from phantomdb.core._ext.values.record import RecordCodec
 class RowFormat:
     """The rows of one definition of a table, which has `count` columns. `key_positions`: in the row, None for a hidden
     key; `record_positions`: -1 for a dropped column; `missing`: the value of each field that a record was written
-    without."""
+    without; `restores`: for each column, what turns its value in a key into the original."""
 
     def __new__(cls, count: int, prefix: bytes, keys: KeyCodec, key_positions: Sequence[int] | None,
-                records: RecordCodec, record_positions: Sequence[int], missing: Iterable[Any]) -> Self: ...
+                records: RecordCodec, record_positions: Sequence[int], missing: Iterable[Any],
+                restores: Iterable[Callable[[Any], Any] | None]) -> Self: ...
     def add_entries(self, core: TransactionCore, index: ColumnIndex, start: bytes, stop: bytes, most: int
                     ) -> tuple[int, bytes | None] | None:
         """Adds the entries of at most `most` stored rows with start <= key < stop. Returns (the number of rows, the key

@@ -21,7 +21,7 @@ from ..storage.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, fail, raise_stat
 from ..storage.transaction cimport TransactionCore
 from ..values.key_tuple cimport KeyCodec, key_append, key_append_null, key_read
 from ..values.record cimport (FIELD_MISSING, FIELD_NULL, Record, RecordCodec, ValueBytes, record_get, record_open,
-                              record_put, row_values)
+                              record_put, row_values, value_to_python)
 from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
 from .row_reader cimport ROWS_PREFIX, _Rows, read_own
 from .writes cimport WrittenKeys, add, is_taken
@@ -77,13 +77,16 @@ cdef class RowFormat:
     """The rows of one definition of a table."""
 
     def __cinit__(self, uint32_t count, bytes prefix not None, KeyCodec keys not None, key_positions,
-                  RecordCodec records not None, record_positions, missing):
+                  RecordCodec records not None, record_positions, missing, restores):
         cdef list positions = list(record_positions)
         cdef tuple defaults = tuple(missing)
         cdef uint32_t i
         self.prefix = bytes((ROWS_PREFIX,)) + prefix
         self.start, self.start_size = PyBytes_AS_STRING(self.prefix), PyBytes_GET_SIZE(self.prefix)
         self.count, self.keys, self.records = count, keys, records
+        self.restores = tuple(restores)
+        if len(self.restores) != count:
+            raise ValueError(f"{len(self.restores)} restores for a row of {count}")
         self.kinds = <uint8_t *> calloc(count + 1, 1)
         self.record_positions = <int64_t *> malloc((records.count + 1) * sizeof(int64_t))
         if self.kinds == NULL or self.record_positions == NULL:
@@ -186,6 +189,17 @@ cdef class RowFormat:
             free(fields)
         return status
 
+    cdef list decode(self, const RowValues *values, tuple positions):
+        cdef list row = [None] * self.count
+        cdef uint32_t i, position
+        for i in range(self.count if positions is None else len(positions)):
+            position = i if positions is None else positions[i]
+            if values.items[position].data != NULL:
+                value = value_to_python(self.kinds[position], values.items[position].data, values.items[position].size)
+                restore = self.restores[position]
+                row[position] = value if restore is None else restore(value)
+        return row
+
     def add_entries(self, TransactionCore core not None, ColumnIndex index not None, start, stop, uint64_t most):
         cdef _Rows rows = _Rows.__new__(_Rows)
         cdef bint with_key = index.has_any(self.key_positions, 0 if self.has_hidden_key else self.keys.count)
@@ -218,6 +232,18 @@ cdef class RowFormat:
             row_values_free(&values)
             buffer_free(&bytes)
             buffer_free(&entries)
+
+
+cdef bint differ(tuple positions, const RowValues *one, const RowValues *other) except -1:
+    cdef const ValueBytes *a
+    cdef const ValueBytes *b
+    cdef uint32_t position
+    for position in positions:
+        a, b = &one.items[position], &other.items[position]
+        if a.data != b.data and (a.data == NULL or b.data == NULL or a.size != b.size
+                                 or memcmp(a.data, b.data, a.size) != 0):
+            return True
+    return False
 
 
 cdef int compare_entries(const void *one, const void *other) noexcept nogil:
@@ -332,17 +358,6 @@ cdef class ColumnIndex:
         cdef uint32_t i
         for i in range(self.codec.count):
             if values.items[self.positions[i]].data == NULL:
-                return True
-        return False
-
-    cdef bint differs(self, const RowValues *one, const RowValues *other) noexcept nogil:
-        cdef const ValueBytes *a
-        cdef const ValueBytes *b
-        cdef uint32_t i
-        for i in range(self.codec.count):
-            a, b = &one.items[self.positions[i]], &other.items[self.positions[i]]
-            if a.data != b.data and (a.data == NULL or b.data == NULL or a.size != b.size
-                                     or memcmp(a.data, b.data, a.size) != 0):
                 return True
         return False
 

@@ -1,6 +1,5 @@
-# Rows written one at a time: to key, record and index entries without a Python object in between.
-from cpython.object cimport PyObject
-from libc.stdint cimport int64_t, uint32_t
+# The one writer of rows: from values to key, record and index entries in a transaction's write set.
+from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 
 from ..storage.transaction cimport TransactionCore
@@ -8,54 +7,92 @@ from ..values.scalars cimport Buffer
 from .document_index cimport Entries
 from .free_keys cimport FreeKeys
 from .row_format cimport RowFormat, RowValues
+from .write_rules cimport IndexRule, Operation, ReferenceRule, RowRules
 from .writes cimport WrittenKeys
 
 cdef enum:
     WORK_STACK_BYTES = 1024
     ENDS_STACK_BYTES = 128
-
-cdef struct ColumnRule:              # the values that a column accepts without a conversion
-    PyObject *value_class            # exactly this class; NULL: no value but NULL
-    bint is_nullable
-    int64_t limit                    # the largest int, or the maximum length of a str; -1: no limit
+    NO_ARBITER = -1                  # a key that is taken is an error
+    ANY_ARBITER = -2                 # other arbiters are the id of an index, or of the table for its primary key
 
 cdef struct Work:                    # buffers that one call reuses for all its rows
     RowValues now
     RowValues before                 # the old values of an updated or deleted row
-    Buffer key                       # with its prefix
+    Buffer key                       # internal
     Buffer record
-    Buffer old                       # the old record
-    Entries entries                  # in indexes over columns; for an update, only in those that it affects
+    Buffer old                       # the old record, if the writer has read it itself
+    const char *stored               # the old record
+    size_t stored_size
+    Entries entries
     Entries replaced
+    WrittenKeys hashes
+    WrittenKeys *written             # `hashes` while they cover all writes of the transaction; else NULL
+    uint64_t mark                    # of the write set after the last row
+    bint is_disturbed                # a trigger or function has written since the call began
     char key_storage[WORK_STACK_BYTES]
     char record_storage[WORK_STACK_BYTES]
+    char old_storage[WORK_STACK_BYTES]
     char entry_storage[WORK_STACK_BYTES]
     char end_storage[ENDS_STACK_BYTES]
 
+cdef class Unfinished:
+    cdef readonly list waiting
+    cdef readonly list departures
+    cdef readonly list orphans
+    cdef readonly list changes
+    cdef readonly dict operations
+
 cdef class RowWriter:
-    # constant after construction
+    cdef readonly RowRules rules
     cdef RowFormat format
-    cdef list value_classes          # keeps alive the classes that the rules point to
-    cdef ColumnRule *columns         # [format.count]
-    cdef tuple indexes               # ColumnIndex of each
-    cdef list documents              # a DocumentIndex for each index of a collection
-    cdef bint reads_key              # an index has a column of the key
-    cdef bint has_number_key         # the key is one integer
-    cdef int begin(self, Work *work) except -1
+    cdef readonly TransactionCore core
+    cdef readonly object rows        # the RowTransaction, or None
+    cdef readonly object numbers     # the database's sequences
+    cdef readonly Unfinished unfinished      # None: nothing so far
+    cdef public bint validates
+    cdef public tuple view_checks
+    cdef list taken                  # (sequence, value) of each number, if the caller may give them back; else None
+    cdef FreeKeys free_keys          # None: the call has one row
+    cdef set known_parents           # ... likewise
+
+    cdef int start(self, RowRules rules, TransactionCore core, object rows, object numbers) except -1
+    # A call with any number of rows is between begin() and end(); end() is due even if begin() raises.
+    cdef int begin(self, Work *work, bint has_many) except -1
     cdef void end(self, Work *work) noexcept
-    cdef bint is_valid(self, tuple row, bint is_raw) except -1
-    cdef int check_width(self, tuple row) except -1
-    cdef bint gather(self, const RowValues *values, const char *row_key, size_t row_key_size, Entries *out) except -1
-    cdef bint gather_documents(self, const RowValues *values, const char *row_key, size_t row_key_size,
-                               Entries *out) except -1
+    cdef Unfinished later(self)
+    cdef bint is_disturbed(self, Work *work) except -1
+
+    cdef bint are_final(self, Operation operation, tuple values, bint is_raw) except -1
+    cdef object default_at(self, Py_ssize_t position)
+    cdef bint complete(self, Operation operation, list row, list old, Work *work) except -1
+    cdef list failing(self, Operation operation, list row, list old, Work *work)
+    cdef int encode(self, object values, tuple positions, bint is_row, list old, RowValues *out) except -1
+    cdef object new_row(self, Operation operation, tuple values, bint is_raw, Work *work)
+
     cdef int put_key(self, Work *work, object row_id) except -1
-    # Inserts the values in `work.now`. `keys`: None for a single row or a hidden key.
-    cdef bint insert_row(self, TransactionCore core, object row_id, WrittenKeys *written, FreeKeys keys,
+    cdef int set_key(self, Work *work, bytes row_key) except -1
+    cdef bytes row_key(self, Work *work)
+    cdef bytes holder(self, IndexRule index, const char *key, size_t size)
+    cdef bytes arbiter_of(self, Operation operation, int64_t arbiter, Work *work)
+    cdef int claim(self, IndexRule index, const char *key, size_t size, bint waits, Work *work) except -1
+    cdef int remove_entry(self, IndexRule index, const char *key, size_t size, bint is_unique, bytes row_key) except -1
+
+    # These three write one row whose bytes are in `work`: `now` for a new row, `before` for the one at `row_key`.
+    # add_row() returns None, or the row key of a row that has a key of the arbiter; then nothing was written.
+    cdef bytes add_row(self, Operation operation, object row_id, int64_t arbiter, Work *work)
+    cdef int replace_row(self, Operation operation, bytes row_key, bint waits, Work *work) except -1
+    cdef int remove_row(self, Operation operation, bytes row_key, tuple indexes, Work *work) except -1
+    cdef int exchange(self, IndexRule index, bytes row_key, bint moves, bint is_blocked, bint waits,
+                      Work *work) except -1
+    cdef int require_parent(self, ReferenceRule reference, Work *work) except -1
+    cdef int depart(self, ReferenceRule reference, const RowValues *before, const RowValues *now) except -1
+    cdef int note_change(self, Operation operation, const RowValues *now, const RowValues *before,
                          Work *work) except -1
-    cdef bint is_in_key(self, uint32_t position) noexcept
-    cdef bint read_row(self, TransactionCore core, bytes row_key, bytes record, bint with_key, Work *work) except -1
-    cdef bint set_values(self, tuple row, const uint32_t *positions, uint32_t width, RowValues *values) except -1
-    cdef bint keeps_key(self, bytes row_key, Work *work) except -1
-    cdef bint replace_row(self, TransactionCore core, bytes row_key, Work *work) except -1
-    cdef bint exchange_documents(self, TransactionCore core, bytes row_key, Work *work) except -1
-    cdef bint remove_row(self, TransactionCore core, bytes row_key, bint with_entries, Work *work) except -1
+
+    # These take a stored row; `record` may be None. False: the row is gone, or a trigger keeps it as it is.
+    cdef bint read_row(self, bytes row_key, bytes record, Work *work) except -1
+    cdef int require_same(self, bytes row_key, Work *work) except -1
+    cdef bint update_row(self, Operation operation, bytes row_key, tuple values, bint waits, Work *work) except -1
+    cdef bint delete_row(self, Operation operation, bytes row_key, bytes record, tuple indexes, bint reads,
+                         Work *work) except -1

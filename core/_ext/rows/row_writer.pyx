@@ -1,41 +1,40 @@
-"""Rows written one at a time: a row becomes key, record and index entries in the transaction's write set.
+"""The one writer of rows, for all frontends: values become key, record and index entries in a transaction's write set.
 
-    insert   key free? unique entries free?  (reads that the commit validates)  -> row, entries
-    update   unique entries free?  -> entries of what has changed, record          the primary key stays
-    delete   entries, row
+    insert   defaults -> triggers -> generated columns -> NOT NULL, CHECK -> unique keys free? -> row, entries, parents
+    update   the same for the columns that change; only the entries that differ are written; a new key moves the row
+    delete   triggers -> entries, row -> children
 
-This is core/tables/writer.py for the plain case: indexes over columns, one entry for each row, none of them partial or
-deferrable; and indexes over documents (document_index.pyx). Other cases are refused (False) before anything is
-written, and the caller takes the general path; so nothing here raises for a row that violates a constraint. A call that
-raises may leave some of its writes, and the caller rolls back to a mark.
+An Operation (write_rules.pyx) lists the steps that a change needs. Columns that no step reads stay bytes.
 
-A row is a tuple of values, or a query's result for a stored row: new values of some columns, the row key and the
-record. In the latter case only the new values and the indexed columns are examined.
+A unique key is free if a read through the transaction finds nothing. The commit validates that read, so if two
+transactions write the same key, one of them fails. What can be decided only when the statement ends is recorded in
+Unfinished, for core/tables/statement.py: a key that an update finds taken (SET x = x + 1), a missing parent, children
+of a removed row, and triggers AFTER a change. A call that raises may leave some of its writes, and the caller rolls
+back to a mark.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from cpython.object cimport PyObject
+from cpython.object cimport PyObject, Py_TYPE
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 from libc.stdint cimport int64_t, uint32_t
 from libc.stddef cimport size_t
-from libc.stdlib cimport calloc, free
+from libc.stdlib cimport free
 from libc.string cimport memcmp, memcpy
 
 from ..storage.block cimport KIND_DELETE, KIND_PUT
 from ..storage.keys cimport PREFIX_BYTES
 from ..storage.status cimport raise_status
 from ..storage.transaction cimport TransactionCore
-from ..storage.write_set cimport write_set_count
+from ..storage.write_set cimport write_set_count, write_set_mark
 from ..values.record cimport ValueBytes, row_values, value_append
-from ..values.scalars cimport Buffer, VALUE_INT, buffer_append, buffer_free, buffer_init, int_get
-from .document_index cimport (Entries, are_free, delete_entries, entries_count, entries_free, entries_init, entry_at,
-                              exchange_entries, gather_entries, put_entries)
+from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, int_get
+from .document_index cimport Entries, entries_count, entries_free, entries_init, entry_at
 from .free_keys cimport FreeKeys
-from .row_expressions cimport none_is_false
-from .row_format cimport (ColumnIndex, RowFormat, RowValues, delete_sorted, position_array, row_values_free,
-                          row_values_init)
-from .row_reader cimport read_own
-from .writes cimport WrittenKeys, add, is_taken
+from .row_expressions cimport RowExpression
+from .row_format cimport RowValues, differ, row_values_free, row_values_init
+from .row_reader cimport ROWS_PREFIX, items_of, read_own
+from .write_rules cimport ColumnRule, IndexRule, Operation, ReferenceRule, RowRules
+from .writes cimport add, is_taken
 
 cdef extern from "Python.h":
     Py_ssize_t PyUnicode_GET_LENGTH(object text) noexcept
@@ -43,90 +42,81 @@ cdef extern from "Python.h":
     bint PyLong_CheckExact(object value) noexcept
     long long PyLong_AsLongLongAndOverflow(object value, int *overflow) except? -1
 
-
 cdef enum:
-    MAX_CACHED_PARENTS = 10000       # per call
-    MIN_SORTED_DELETES = 100
+    MAX_KNOWN_PARENTS = 10000
+    KEY_STACK_BYTES = 256
+
+cdef bytes ROWS = bytes((ROWS_PREFIX,))
 
 
 cdef inline int checked(int status) except -1:
     return raise_status(status) if status < 0 else status
 
 
-cdef int put_entry(ColumnIndex index, const RowValues *values, const char *row_key, size_t row_key_size,
-                   Entries *out) except -1:
-    """Appends a row's entry in `index` to `out`."""
-    cdef size_t end = checked(index.put_entry(values, row_key, row_key_size, &out.bytes))
-    end |= out.bytes.size << 1
-    return checked(buffer_append(&out.ends, <const char *> &end, sizeof(size_t)))
+cdef inline bytes outer_key(const char *key, size_t size):
+    """An internal key as Python's modules know it: without the prefix of the keyspace."""
+    return PyBytes_FromStringAndSize(key + PREFIX_BYTES, size - PREFIX_BYTES)
 
 
-cdef bint have_parents(TransactionCore core, tuple parents, set parent_cache, const RowValues *values) except -1:
-    """Whether the parents of all foreign keys of a row exist; a foreign key with a NULL needs none. The commit
-    validates the answer. `parent_cache`: keys known to exist."""
-    cdef char storage[WORK_STACK_BYTES]
-    cdef ColumnIndex parent
-    cdef bytes parent_key
-    cdef Buffer key
-    buffer_init(&key, storage, WORK_STACK_BYTES)
-    try:
-        for parent in parents:
-            if parent.has_null(values):
-                continue
-            key.size = 0
-            checked(parent.put_entry(values, NULL, 0, &key))
-            parent_key = PyBytes_FromStringAndSize(key.data, key.size)
-            if parent_key in parent_cache:
-                continue
-            if read_own(core, key.data, key.size, True, NULL) == 0:
-                return False
-            if len(parent_cache) >= MAX_CACHED_PARENTS:
-                parent_cache.clear()
-            parent_cache.add(parent_key)
-        return True
-    finally:
-        buffer_free(&key)
+cdef inline int put(TransactionCore core, bytes key, const char *value, size_t size) except -1:
+    key = ROWS + key
+    return add(core, KIND_PUT, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), value, size)
+
+
+cdef inline void clear(Entries *entries) noexcept nogil:
+    entries.bytes.size = entries.ends.size = 0
+
+
+cdef inline bint are_equal(const Buffer *one, const Buffer *other) noexcept nogil:
+    return one.size == other.size and (one.size == 0 or memcmp(one.data, other.data, one.size) == 0)
+
+
+cdef set keys_of(const Entries *entries):
+    cdef const char *key
+    cdef size_t size, i
+    cdef set keys = set()
+    for i in range(entries_count(entries)):
+        entry_at(entries, i, &key, &size)
+        keys.add(PyBytes_FromStringAndSize(key, size))
+    return keys
+
+
+@cython.final
+cdef class Unfinished:
+    """What the writers of a statement leave for its end."""
+
+    def __cinit__(self):
+        self.waiting, self.departures, self.orphans, self.changes, self.operations = [], [], [], [], {}
 
 
 cdef class RowWriter:
-    """Writes rows of one definition of a table."""
+    """Writes the rows of one table in one statement."""
 
-    def __cinit__(self, RowFormat row_format not None, columns, indexes, documents=()):
-        cdef ColumnIndex index
-        cdef list rules = list(columns)
-        cdef uint32_t i
-        self.format, self.value_classes, self.indexes, self.documents = row_format, [], tuple(indexes), list(documents)
-        if self.documents and (row_format.keys.count != 1 or row_format.records.count != 1):
-            raise ValueError("only a collection has indexes over documents")
-        if len(rules) != row_format.count:
-            raise ValueError(f"{len(rules)} rules for a row of {row_format.count}")
-        self.columns = <ColumnRule *> calloc(len(rules) + 1, sizeof(ColumnRule))
-        if self.columns == NULL:
-            raise MemoryError()
-        for i, (value_class, limit, is_nullable) in enumerate(rules):
-            self.value_classes.append(value_class)
-            self.columns[i].value_class = NULL if value_class is None else <PyObject *> value_class
-            self.columns[i].is_nullable = is_nullable
-            self.columns[i].limit = -1 if limit is None else limit
-        self.has_number_key = not row_format.has_hidden_key and row_format.keys.count == 1 and (
-            row_format.keys.column_array[0].kind == VALUE_INT and row_format.keys.column_array[0].mask == 0)
-        for index in self.indexes:
-            if not row_format.has_hidden_key and index.has_any(row_format.key_positions, row_format.keys.count):
-                self.reads_key = True
+    def __init__(self, RowRules rules not None, TransactionCore core not None, rows, numbers, Unfinished unfinished):
+        self.start(rules, core, rows, numbers)
+        self.unfinished = unfinished
 
-    def __dealloc__(self):
-        free(self.columns)
+    cdef int start(self, RowRules rules, TransactionCore core, object rows, object numbers) except -1:
+        self.rules, self.format, self.core, self.rows, self.numbers = rules, rules.format, core, rows, numbers
+        self.validates, self.view_checks = True, ()
+        return 0
 
-    cdef int begin(self, Work *work) except -1:
+    cdef int begin(self, Work *work, bint has_many) except -1:
         entries_init(&work.entries)
         entries_init(&work.replaced)
         buffer_init(&work.entries.bytes, work.entry_storage, WORK_STACK_BYTES)
         buffer_init(&work.entries.ends, work.end_storage, ENDS_STACK_BYTES)
         buffer_init(&work.key, work.key_storage, WORK_STACK_BYTES)
         buffer_init(&work.record, work.record_storage, WORK_STACK_BYTES)
-        buffer_init(&work.old, NULL, 0)
+        buffer_init(&work.old, work.old_storage, WORK_STACK_BYTES)
+        work.hashes.slots, work.hashes.size, work.hashes.count = NULL, 0, 0
+        row_values_init(&work.before, 0)
         row_values_init(&work.now, self.format.count)
         row_values_init(&work.before, self.format.count)
+        self.core.require_open()
+        work.written = &work.hashes if has_many and write_set_count(self.core.writes) == 0 else NULL
+        work.mark, work.is_disturbed = write_set_mark(self.core.writes), False
+        self.free_keys, self.known_parents = (FreeKeys(), set()) if has_many else (None, None)
         return 0
 
     cdef void end(self, Work *work) noexcept:
@@ -137,464 +127,553 @@ cdef class RowWriter:
         buffer_free(&work.old)
         row_values_free(&work.now)
         row_values_free(&work.before)
+        free(work.hashes.slots)
 
-    # ---- values
+    cdef Unfinished later(self):
+        if self.unfinished is None:
+            self.unfinished = Unfinished.__new__(Unfinished)
+        return self.unfinished
 
-    cdef bint is_valid(self, tuple row, bint is_raw) except -1:
-        """Whether no required value is NULL and integers are within the bounds of their columns. With `is_raw`, each
-        value must also have exactly its column's class, and a text must not be too long."""
-        cdef ColumnRule *rule
-        cdef uint32_t i
-        cdef int overflow = 0
-        cdef int64_t number
-        if PyTuple_GET_SIZE(row) < self.format.count:
-            if is_raw:
-                return False
-            raise ValueError(f"{len(row)} values for a row of {self.format.count}")
-        for i in range(self.format.count):
-            rule = &self.columns[i]
-            value = <object> PyTuple_GET_ITEM(row, i)
-            if value is None:
-                if not rule.is_nullable:
-                    return False
-                continue
-            if is_raw and (rule.value_class == NULL or type(value) is not <object> rule.value_class):
-                return False
-            if rule.limit < 0:
-                continue
-            if PyLong_CheckExact(value):
-                number = PyLong_AsLongLongAndOverflow(value, &overflow)
-                if overflow or not -rule.limit - 1 <= number <= rule.limit:
-                    return False
-            elif is_raw and PyUnicode_CheckExact(value) and PyUnicode_GET_LENGTH(value) > rule.limit:
-                return False
+    cdef bint is_disturbed(self, Work *work) except -1:
+        """Whether a trigger or function has written since this was last asked. Then nothing is known any more."""
+        if write_set_mark(self.core.writes) == work.mark:
+            return False
+        work.mark, work.is_disturbed, work.written = write_set_mark(self.core.writes), True, NULL
+        self.known_parents = None
         return True
 
+    # ---------------------------------------------------------------- values
+
+    cdef bint are_final(self, Operation operation, tuple values, bint is_raw) except -1:
+        """Whether the given values are all there is to do: none is DEFAULT, or a NULL that its column refuses.
+        `is_raw`: they have not been converted, and must have exactly the classes of their columns."""
+        cdef const ColumnRule *rule
+        cdef bint is_final = True
+        cdef int overflow = 0
+        cdef int64_t number
+        cdef uint32_t i
+        if PyTuple_GET_SIZE(values) < operation.width:
+            raise ValueError(f"{len(values)} values for {operation.width} columns")
+        for i in range(operation.width):
+            rule = &self.rules.columns[operation.position_array[i]]
+            value = <object> PyTuple_GET_ITEM(values, i)
+            if value is None or value is self.rules.default_mark:
+                is_final = is_final and value is None and rule.is_nullable
+            elif is_raw and (<PyObject *> Py_TYPE(value) != rule.value_class or (
+                    rule.limit >= 0 and PyUnicode_CheckExact(value) and PyUnicode_GET_LENGTH(value) > rule.limit)):
+                raise TypeError("a value needs a conversion")
+            elif rule.limit >= 0 and PyLong_CheckExact(value):           # one plan serves integers of all sizes
+                number = PyLong_AsLongLongAndOverflow(value, &overflow)
+                if overflow or not -rule.limit - 1 <= number <= rule.limit:
+                    raise self.rules.out_of_range(operation.position_array[i])
+        return is_final
+
+    def default(self, Py_ssize_t position):
+        if not 0 <= position < self.format.count:
+            raise IndexError(f"a row of {self.format.count} has no position {position}")
+        return self.default_at(position)
+
+    cdef object default_at(self, Py_ssize_t position):
+        cdef RowExpression expression = self.rules.defaults[position]
+        cdef object sequence = self.rules.sequences[position]
+        if sequence is None:
+            return None if expression is None else expression.value(())
+        value = self.numbers.next(sequence)
+        self.numbers.note(sequence, value)
+        if self.taken is not None:
+            self.taken.append((sequence, value))
+        return value
+
+    cdef bint complete(self, Operation operation, list row, list old, Work *work) except -1:
+        """Makes `row` the one to store in place of `old`, and checks it on its own. False: a trigger suppresses it."""
+        cdef RowRules rules = self.rules
+        cdef RowExpression expression
+        cdef Py_ssize_t position
+        for position in operation.writes:
+            if row[position] is rules.default_mark:
+                row[position] = self.default_at(position)
+        if rules.collection is not None:
+            row[0], row[1] = rules.collection.completed(row[0], row[1], validates=self.validates)
+        for trigger in operation.before:
+            returned = trigger.fire(self.rows.routines, row, old)
+            if returned is None:
+                return False
+            row[:] = returned
+            if len(row) != self.format.count:
+                raise ValueError(f"{len(row)} values for a row of {self.format.count}")
+        for position, expression in operation.generated:
+            row[position] = expression.value(row)
+        for position in operation.writes:
+            if row[position] is None and not rules.columns[position].is_nullable:
+                raise rules.null_value(position, self.failing(operation, row, old, work))
+        for name, expression in operation.checks:
+            if expression.value(row) is False:
+                raise rules.failed_check(name, self.failing(operation, row, old, work))
+        for name, shows in self.view_checks:
+            if shows(row) is not True:
+                raise rules.hidden_by_view(name, row)
+        return True
+
+    cdef list failing(self, Operation operation, list row, list old, Work *work):
+        """The whole of a new row, for an error's message."""
+        cdef list whole = row if old is None else self.format.decode(&work.before, None)
+        for position in operation.writes:
+            whole[position] = row[position]
+        return whole
+
+    cdef int encode(self, object values, tuple positions, bint is_row, list old, RowValues *out) except -1:
+        """Sets the bytes at `positions`. `values`: one for each of them, or with `is_row` a whole row. Those that are
+        the very objects in `old` keep their bytes."""
+        cdef PyObject **items = items_of(values)
+        cdef const char *unplaced = <const char *> out      # stands for "in out.bytes" until they have stopped growing
+        cdef const char *p
+        cdef ValueBytes *item
+        cdef Py_ssize_t i, position
+        cdef size_t start
+        out.bytes.size = 0
+        for i in range(PyTuple_GET_SIZE(positions)):
+            position = <object> PyTuple_GET_ITEM(positions, i)
+            value, item, start = <object> items[position if is_row else i], &out.items[position], out.bytes.size
+            if value is None:
+                item.data, item.size = NULL, 0
+            elif old is None or value is not old[position]:
+                value_append(self.format.kinds[position], value, &out.bytes)
+                item.data, item.size = unplaced, out.bytes.size - start
+        p = out.bytes.data
+        for position in positions:
+            item = &out.items[position]
+            if item.data == unplaced:
+                item.data = p
+                p += item.size
+        return 0
+
+    cdef object new_row(self, Operation operation, tuple values, bint is_raw, Work *work):
+        """Puts a row to insert into `work.now`, and returns a sequence that begins with its values. None: a trigger
+        suppresses it."""
+        cdef list row
+        cdef uint32_t i
+        if self.are_final(operation, values, is_raw) and operation.is_whole and not (
+                operation.has_steps or self.view_checks):
+            row_values(self.format.kinds, values, self.format.count, work.now.items, &work.now.bytes)
+            return values
+        row = [self.rules.default_mark] * self.format.count
+        for i in range(operation.width):
+            row[operation.position_array[i]] = values[i]
+        if not self.complete(operation, row, None, work):
+            return None
+        self.encode(row, operation.writes, True, None, &work.now)
+        return row
+
+    # ---------------------------------------------------------------- keys
+
     cdef int put_key(self, Work *work, object row_id) except -1:
+        """Makes `work.key` the key of `work.now`."""
+        if self.rules.row_key_of is not None:
+            return self.set_key(work, self.rules.row_key_of(self.format.decode(&work.now, self.rules.key_positions)))
         work.key.size = 0
         if not self.format.has_hidden_key:
             return checked(self.format.put_key(&work.now, &work.key))
         checked(buffer_append(&work.key, self.format.start, self.format.start_size))
         return self.format.keys.append((row_id,), 1, &work.key)
 
-    cdef bint gather(self, const RowValues *values, const char *row_key, size_t row_key_size, Entries *out) except -1:
-        """The entries of a row in all indexes; False: a document has too many."""
-        cdef Py_ssize_t i
-        out.bytes.size = out.ends.size = 0
-        for i in range(PyTuple_GET_SIZE(self.indexes)):
-            put_entry(<ColumnIndex> PyTuple_GET_ITEM(self.indexes, i), values, row_key, row_key_size, out)
-        return not self.documents or self.gather_documents(values, row_key, row_key_size, out)
+    cdef int set_key(self, Work *work, bytes row_key) except -1:
+        work.key.size = 0
+        checked(buffer_append(&work.key, self.format.start, self.format.start_size))
+        return checked(buffer_append(&work.key, PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key)))
 
-    cdef bint gather_documents(self, const RowValues *values, const char *row_key, size_t row_key_size,
-                               Entries *out) except -1:
-        cdef const ValueBytes *fields = &values.items[self.format.record_positions[0]]
-        if fields.data == NULL:
-            raise ValueError("a document has no fields")
-        return gather_entries(self.documents, self.format.keys.column_array, fields.data, fields.size, row_key,
-                              row_key_size, out)
+    cdef bytes row_key(self, Work *work):
+        return PyBytes_FromStringAndSize(work.key.data + self.format.start_size, work.key.size - self.format.start_size)
 
-    # ---- insert
+    cdef bytes holder(self, IndexRule index, const char *key, size_t size):
+        """The row key of the row that has a unique key; `index` None: the primary key. A row that has expired is
+        removed instead."""
+        cdef char storage[KEY_STACK_BYTES]
+        cdef Buffer value
+        cdef bytes other
+        if self.rules.has_equal_keys if index is None else index.has_equal_keys:
+            other = self.rules.holder(self.core, None if index is None else index.layout, outer_key(key, size))
+        elif index is None:
+            other = key[self.format.start_size:size] if read_own(self.core, key, size, True, NULL) else None
+        else:
+            buffer_init(&value, storage, KEY_STACK_BYTES)
+            try:
+                other = value.data[:value.size] if read_own(self.core, key, size, True, &value) else None
+            finally:
+                buffer_free(&value)
+        if other is not None and self.rules.expires and self.rules.sweep(self.rows, other, self.later()):
+            return None
+        return other
 
-    def takes(self, row):
-        """Whether each value of the row can be stored as it is: it has exactly its column's class, is within its
-        bounds, and is None only in a nullable column."""
-        return len(row) == self.format.count and self.is_valid(row if type(row) is tuple else tuple(row), True)
+    cdef bytes arbiter_of(self, Operation operation, int64_t arbiter, Work *work):
+        """The row key of a row that shares a key of the index `arbiter` with `work.now`."""
+        cdef size_t skipped = self.format.start_size, size, i
+        cdef const char *key
+        cdef IndexRule index
+        for index in operation.indexes:
+            if index.number == arbiter:
+                clear(&work.replaced)
+                index.gather(self.format, &work.now, work.key.data + skipped, work.key.size - skipped, &work.replaced)
+                for i in range(entries_count(&work.replaced)):
+                    if entry_at(&work.replaced, i, &key, &size) and (
+                            other := self.holder(index, key, size)) is not None:
+                        return other
+        return None
 
-    def accepts(self, tuple row not None, tuple tests not None, bint is_raw):
-        """Whether insert_many() would accept the row, provided its keys are free."""
-        return self.is_valid(row, is_raw) and none_is_false(tests, row)
-
-    def encoded(self, rows, first_id=None):
-        """(key, record) of each complete, checked row, for callers that store them elsewhere. Keys are those of the
-        keyspace of all tables. Hidden keys count up from `first_id`."""
-        cdef Work work
-        cdef list pairs = []
-        cdef tuple row
-        cdef object row_id = None
-        self.begin(&work)
-        try:
-            for row in rows:
-                self.check_width(row)
-                if first_id is not None:
-                    row_id = first_id + len(pairs)
-                row_values(self.format.kinds, row, self.format.count, work.now.items, &work.now.bytes)
-                self.put_key(&work, row_id)
-                work.record.size = 0
-                checked(self.format.put_record(&work.now, &work.record))
-                pairs.append((PyBytes_FromStringAndSize(work.key.data + PREFIX_BYTES, work.key.size - PREFIX_BYTES),
-                              PyBytes_FromStringAndSize(work.record.data, work.record.size)))
-            return pairs
-        finally:
-            self.end(&work)
-
-    cdef int check_width(self, tuple row) except -1:
-        if PyTuple_GET_SIZE(row) != self.format.count:
-            raise ValueError(f"{len(row)} values for a row of {self.format.count}")
+    cdef int claim(self, IndexRule index, const char *key, size_t size, bint waits, Work *work) except -1:
+        """Writes a unique entry of the updated row whose key and record are in `work`."""
+        cdef bytes row_key = self.row_key(work), other = self.holder(index, key, size)
+        if other is None or other == row_key:
+            return add(self.core, KIND_PUT, key, size, PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key))
+        item = self.rules, index, outer_key(key, size), row_key, row_key, work.record.data[:work.record.size]
+        if waits:
+            self.later().waiting.append(item)
+        else:
+            self.write_waiting(*item[1:])
         return 0
 
-    def insert(self, TransactionCore core not None, tuple row not None, row_id=None):
-        """Adds a row; `row_id` is its hidden key. False: a unique key is taken, and nothing was written."""
-        cdef Work work
-        core.require_open()
-        self.check_width(row)
-        self.begin(&work)
-        try:
-            row_values(self.format.kinds, row, self.format.count, work.now.items, &work.now.bytes)
-            return self.insert_row(core, row_id, NULL, None, &work)
-        finally:
-            self.end(&work)
+    def write_waiting(self, IndexRule index, bytes key not None, bytes value not None, bytes row_key not None,
+                      bytes record not None):
+        cdef bytes whole = ROWS + key, other = None
+        if value:
+            other = self.holder(index, PyBytes_AS_STRING(whole), PyBytes_GET_SIZE(whole))
+        if other is None or (index is not None and other == row_key):
+            put(self.core, key, PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
+            return
+        row = self.rules.layout.decode(self.rules.layout.key_of(row_key), record)
+        if index is None:
+            raise self.rules.duplicate_row(row)
+        self.rules.share_key(self.rows, index.layout, key, row)
+        put(self.core, key + row_key, NULL, 0)
 
-    def insert_many(self, TransactionCore core not None, rows, first_id=None, tuple tests=(), bint is_raw=True,
-                    tuple parents=()):
-        """Adds rows up to the first that is refused, and returns how many. A row is a tuple or list that begins with
-        the values of the columns; it is refused if one of the `tests` is False. Hidden keys count up from `first_id`.
-        `is_raw`: also apply the checks of takes(). `parents`: the indexes in which foreign keys are looked up."""
-        cdef bint is_alone = type(rows) is list and len(rows) == 1
-        cdef WrittenKeys hashes
-        cdef WrittenKeys *written = &hashes if write_set_count(core.writes) == 0 and not is_alone else NULL
-        cdef size_t count = 0
-        cdef tuple values
-        cdef object row_id = None
-        cdef FreeKeys free_keys = None
-        cdef set parent_cache = set() if parents else None
-        cdef Work work
-        core.require_open()
-        if not self.format.has_hidden_key and not is_alone:
-            free_keys = FreeKeys()
-        hashes.slots, hashes.size, hashes.count = NULL, 0, 0
-        self.begin(&work)
-        try:
-            for row in rows:
-                if type(row) is tuple:
-                    values = row
-                elif type(row) is list:
-                    values = tuple(row)
-                else:
-                    break
-                if first_id is not None:
-                    row_id = first_id + count
-                if write_set_count(core.writes) != count * (1 + PyTuple_GET_SIZE(self.indexes)):
-                    written = NULL                          # the iterator of the rows has written something
-                if not self.is_valid(values, is_raw) or not none_is_false(tests, values):
-                    break
-                row_values(self.format.kinds, values, self.format.count, work.now.items, &work.now.bytes)
-                if parents and not have_parents(core, parents, parent_cache, &work.now):
-                    break
-                if not self.insert_row(core, row_id, written, free_keys, &work):
-                    break
-                count += 1
-        finally:
-            free(hashes.slots)
-            self.end(&work)
-        return count
+    cdef int remove_entry(self, IndexRule index, const char *key, size_t size, bint is_unique, bytes row_key) except -1:
+        cdef bint is_own = True
+        cdef Buffer owner
+        cdef bytes shared
+        if is_unique and index.owns_by_value:
+            buffer_init(&owner, NULL, 0)
+            try:
+                is_own = read_own(self.core, key, size, True, &owner) and owner.data[:owner.size] == row_key
+            finally:
+                buffer_free(&owner)
+        if is_own:
+            return add(self.core, KIND_DELETE, key, size, NULL, 0)
+        shared = key[:size] + row_key
+        return add(self.core, KIND_DELETE, PyBytes_AS_STRING(shared), PyBytes_GET_SIZE(shared), NULL, 0)
 
-    cdef bint insert_row(self, TransactionCore core, object row_id, WrittenKeys *written, FreeKeys keys,
-                         Work *work) except -1:
+    # ---------------------------------------------------------------- rows as bytes
+
+    cdef bytes add_row(self, Operation operation, object row_id, int64_t arbiter, Work *work):
+        cdef TransactionCore core = self.core
         cdef const ValueBytes *value
         cdef const char *row_key
-        cdef size_t row_key_size
+        cdef const char *key
+        cdef size_t row_key_size, size, first, i
         cdef int64_t number = 0
+        cdef bint is_suspect = self.rules.has_equal_keys
+        cdef IndexRule index
+        cdef ReferenceRule reference
+        cdef bytes other
+        cdef set shared = None                              # entries whose deferred constraint is violated for now
+        self.is_disturbed(work)
         self.put_key(work, row_id)
-        if keys is not None:
-            if self.has_number_key:
+        if self.free_keys is not None and not self.format.has_hidden_key and not is_suspect:
+            if self.rules.has_number_key:
                 value = &work.now.items[self.format.key_positions[0]]
                 checked(int_get(value.data, value.size, &number))
-            if keys.is_taken(core, work.key.data, work.key.size, number, self.has_number_key, written):
-                return False
-        elif not self.format.has_hidden_key and is_taken(core, work.key.data, work.key.size, written):
-            return False
+            is_suspect = self.free_keys.is_taken(core, work.key.data, work.key.size, number, self.rules.has_number_key,
+                                                 work.written)
+        elif not self.format.has_hidden_key:
+            is_suspect = True
+        if is_suspect:
+            work.written = NULL
+            if (other := self.holder(None, work.key.data, work.key.size)) is not None:
+                if arbiter == ANY_ARBITER or arbiter == self.rules.number or (
+                        arbiter >= 0 and (other := self.arbiter_of(operation, arbiter, work)) is not None):
+                    return other
+                raise self.rules.duplicate_row(self.format.decode(&work.now, None))
         row_key, row_key_size = work.key.data + self.format.start_size, work.key.size - self.format.start_size
-        if not self.gather(&work.now, row_key, row_key_size, &work.entries) or not are_free(core, &work.entries,
-                                                                                            written):
-            return False
+        clear(&work.entries)
+        for index in operation.indexes:
+            first = entries_count(&work.entries)
+            index.gather(self.format, &work.now, row_key, row_key_size, &work.entries)
+            for i in range(first, entries_count(&work.entries) if index.is_unique else 0):
+                if not entry_at(&work.entries, i, &key, &size) or not (
+                        index.has_equal_keys or is_taken(core, key, size, work.written)):
+                    continue
+                work.written = NULL
+                if (other := self.holder(index, key, size)) is None:
+                    continue
+                if arbiter == ANY_ARBITER or arbiter == index.number or (
+                        arbiter >= 0 and (other := self.arbiter_of(operation, arbiter, work)) is not None):
+                    return other
+                self.rules.share_key(self.rows, index.layout, outer_key(key, size), self.format.decode(&work.now, None))
+                shared = {i, *(shared or ())}
         work.record.size = 0
         checked(self.format.put_record(&work.now, &work.record))
         add(core, KIND_PUT, work.key.data, work.key.size, work.record.data, work.record.size)
-        put_entries(core, &work.entries, row_key, row_key_size)
-        return True
-
-    # ---- update
-
-    def update(self, TransactionCore core not None, bytes row_key not None, tuple old not None, tuple new not None):
-        """Replaces the row `old` at `row_key` by `new`. False: the primary key changes or a unique key is taken, and
-        nothing was written."""
-        cdef Work work
-        cdef uint32_t i
-        core.require_open()
-        self.check_width(old)
-        self.check_width(new)
-        self.begin(&work)
-        try:
-            row_values(self.format.kinds, new, self.format.count, work.now.items, &work.now.bytes)
-            if self.indexes or self.documents:
-                row_values(self.format.kinds, old, self.format.count, work.before.items, &work.before.bytes)
-            if not self.format.has_hidden_key:
-                for i in range(self.format.keys.count):
-                    if old[self.format.key_positions[i]] is not new[self.format.key_positions[i]]:
-                        if not self.keeps_key(row_key, &work):
-                            return False
-                        break
-            return self.replace_row(core, row_key, &work)
-        finally:
-            self.end(&work)
-
-    cdef bint is_in_key(self, uint32_t position) noexcept:
-        cdef uint32_t i
-        for i in range(0 if self.format.has_hidden_key else self.format.keys.count):
-            if self.format.key_positions[i] == position:
-                return True
-        return False
-
-    cdef bint read_row(self, TransactionCore core, bytes row_key, bytes record, bint with_key, Work *work) except -1:
-        """Reads the row at `row_key` into `work.before`; False: there is none. `record`: None if not yet read."""
-        work.key.size = work.old.size = 0
-        if record is None:
-            checked(buffer_append(&work.key, self.format.start, self.format.start_size))
-            checked(buffer_append(&work.key, PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key)))
-            if read_own(core, work.key.data, work.key.size, False, &work.old) == 0:
-                return False
-        checked(self.format.read(
-            PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key),
-            work.old.data if record is None else PyBytes_AS_STRING(record),
-            work.old.size if record is None else <size_t> PyBytes_GET_SIZE(record), with_key or self.reads_key,
-            &work.before))
-        return True
-
-    cdef bint set_values(self, tuple row, const uint32_t *positions, uint32_t width, RowValues *values) except -1:
-        """Stores the first `width` values of `row` at `positions`. False: a NOT NULL column would get NULL."""
-        cdef ValueBytes *value
-        cdef const char *p
-        cdef size_t start
-        cdef uint32_t i
-        values.bytes.size = 0
-        for i in range(width):
-            new_value = <object> PyTuple_GET_ITEM(row, i)
-            start = values.bytes.size
-            if new_value is not None:
-                value_append(self.format.kinds[positions[i]], new_value, &values.bytes)
-            elif not self.columns[positions[i]].is_nullable:
-                return False
-            value = &values.items[positions[i]]
-            value.data, value.size = NULL if new_value is None else values.bytes.data, values.bytes.size - start
-        p = values.bytes.data                               # the buffer may have moved while it grew
-        for i in range(width):
-            value = &values.items[positions[i]]
-            if value.data != NULL:
-                value.data = p
-                p += value.size
-        return True
-
-    cdef bint keeps_key(self, bytes row_key, Work *work) except -1:
-        """Whether the new row has the old one's key."""
-        cdef size_t size = PyBytes_GET_SIZE(row_key), skipped = self.format.start_size
-        self.put_key(work, None)
-        return work.key.size == skipped + size and (
-            memcmp(work.key.data + skipped, PyBytes_AS_STRING(row_key), size) == 0)
-
-    cdef bint replace_row(self, TransactionCore core, bytes row_key, Work *work) except -1:
-        cdef const char *p = PyBytes_AS_STRING(row_key)
-        cdef size_t size = PyBytes_GET_SIZE(row_key), before_size, now_size, i
-        cdef const char *before
-        cdef const char *now
-        cdef ColumnIndex index
-        cdef bint is_distinct
-        work.entries.bytes.size = work.entries.ends.size = work.replaced.bytes.size = work.replaced.ends.size = 0
-        for i in range(PyTuple_GET_SIZE(self.indexes)):
-            index = <ColumnIndex> PyTuple_GET_ITEM(self.indexes, i)
-            if index.differs(&work.before, &work.now):
-                put_entry(index, &work.before, p, size, &work.replaced)
-                put_entry(index, &work.now, p, size, &work.entries)
         for i in range(entries_count(&work.entries)):
-            entry_at(&work.replaced, i, &before, &before_size)
-            if entry_at(&work.entries, i, &now, &now_size) and (
-                    now_size != before_size or memcmp(now, before, now_size) != 0) and (
-                    is_taken(core, now, now_size, NULL)):
-                return False
-        if self.documents and not self.exchange_documents(core, row_key, work):
-            return False
-        for i in range(entries_count(&work.entries)):
-            entry_at(&work.replaced, i, &before, &before_size)
-            is_distinct = entry_at(&work.entries, i, &now, &now_size)
-            if now_size != before_size or memcmp(now, before, now_size) != 0:
-                add(core, KIND_DELETE, before, before_size, NULL, 0)
-                add(core, KIND_PUT, now, now_size, p, size if is_distinct else 0)
-        work.key.size = work.record.size = 0
-        checked(buffer_append(&work.key, self.format.start, self.format.start_size))
-        checked(buffer_append(&work.key, p, size))
+            if not entry_at(&work.entries, i, &key, &size):
+                add(core, KIND_PUT, key, size, NULL, 0)
+            elif shared is None or i not in shared:
+                add(core, KIND_PUT, key, size, row_key, row_key_size)
+            else:
+                put(core, outer_key(key, size) + self.row_key(work), NULL, 0)
+        for reference in operation.parents:
+            self.require_parent(reference, work)
+        self.note_change(operation, &work.now, NULL, work)
+        return None
+
+    cdef int replace_row(self, Operation operation, bytes row_key, bint waits, Work *work) except -1:
+        cdef bint moves = False, is_blocked = False
+        cdef ReferenceRule reference
+        cdef IndexRule index
+        cdef bytes key, record
+        work.written, work.record.size = NULL, 0
         checked(self.format.put_record(&work.now, &work.record))
-        add(core, KIND_PUT, work.key.data, work.key.size, work.record.data, work.record.size)
+        if operation.sets_key and differ(self.rules.key_positions, &work.before, &work.now):
+            self.put_key(work, None)
+            moves = self.row_key(work) != row_key
+        else:
+            self.set_key(work, row_key)
+        if moves:
+            key = self.format.prefix + row_key
+            add(self.core, KIND_DELETE, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), NULL, 0)
+            is_blocked = self.holder(None, work.key.data, work.key.size) is not None
+        if is_blocked:
+            if not waits:
+                raise self.rules.duplicate_row(self.format.decode(&work.now, None))
+            record = work.record.data[:work.record.size]
+            self.later().waiting.append((self.rules, None, outer_key(work.key.data, work.key.size), record,
+                                         self.row_key(work), record))
+        for index in operation.indexes:
+            if moves or differ(index.inputs, &work.before, &work.now):
+                self.exchange(index, row_key, moves, is_blocked, waits, work)
+        if not is_blocked:
+            add(self.core, KIND_PUT, work.key.data, work.key.size, work.record.data, work.record.size)
+        for reference in operation.parents:                 # a deferred check finds its row by the key
+            if differ(reference.child_positions, &work.before, &work.now) or (moves and reference.is_deferrable):
+                self.require_parent(reference, work)
+        for reference in operation.children:
+            if differ(reference.parent_positions, &work.before, &work.now):
+                self.depart(reference, &work.before, &work.now)
+        return self.note_change(operation, &work.now, &work.before, work)
+
+    cdef int exchange(self, IndexRule index, bytes row_key, bint moves, bint is_blocked, bint waits,
+                      Work *work) except -1:
+        """Replaces the entries of an updated row in one index. `is_blocked`: its new row key is still another row's."""
+        cdef size_t skipped = self.format.start_size, size, i
+        cdef const char *key
+        cdef bint is_unique
+        cdef set kept = None
+        clear(&work.replaced)
+        clear(&work.entries)
+        index.gather(self.format, &work.before, PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key), &work.replaced)
+        index.gather(self.format, &work.now, work.key.data + skipped, work.key.size - skipped, &work.entries)
+        if not moves:
+            if are_equal(&work.replaced.bytes, &work.entries.bytes) and are_equal(&work.replaced.ends,
+                                                                                  &work.entries.ends):
+                return 0
+            if entries_count(&work.replaced) > 1 or entries_count(&work.entries) > 1:
+                kept = keys_of(&work.replaced) & keys_of(&work.entries)
+        for i in range(entries_count(&work.replaced)):
+            is_unique = entry_at(&work.replaced, i, &key, &size)
+            if kept is None or key[:size] not in kept:
+                self.remove_entry(index, key, size, is_unique, row_key)
+        for i in range(entries_count(&work.entries)):
+            is_unique = entry_at(&work.entries, i, &key, &size)
+            if kept is not None and key[:size] in kept:
+                continue
+            if is_blocked:
+                new_key = self.row_key(work)
+                self.later().waiting.append((self.rules, index, outer_key(key, size), new_key if is_unique else b"",
+                                             new_key, work.record.data[:work.record.size] if is_unique else b""))
+            elif is_unique:
+                self.claim(index, key, size, waits, work)
+            else:
+                add(self.core, KIND_PUT, key, size, NULL, 0)
+        return 0
+
+    cdef int remove_row(self, Operation operation, bytes row_key, tuple indexes, Work *work) except -1:
+        """`indexes`: those that still have its entries."""
+        cdef ReferenceRule reference
+        cdef IndexRule index
+        cdef const char *key
+        cdef bint is_unique
+        cdef size_t size, i
+        for index in indexes:
+            clear(&work.entries)
+            index.gather(self.format, &work.before, PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key),
+                         &work.entries)
+            for i in range(entries_count(&work.entries)):
+                is_unique = entry_at(&work.entries, i, &key, &size)
+                self.remove_entry(index, key, size, is_unique, row_key)
+        self.set_key(work, row_key)
+        add(self.core, KIND_DELETE, work.key.data, work.key.size, NULL, 0)
+        for reference in operation.children:
+            self.depart(reference, &work.before, NULL)
+        return self.note_change(operation, NULL, &work.before, work)
+
+    # ---------------------------------------------------------------- what a change entails
+
+    cdef int require_parent(self, ReferenceRule reference, Work *work) except -1:
+        """Records the row in `work` as an orphan unless its parent exists. The commit validates that it does."""
+        cdef char storage[KEY_STACK_BYTES]
+        cdef Buffer key
+        cdef int state
+        buffer_init(&key, storage, KEY_STACK_BYTES)
+        try:
+            state = reference.put_parent_key(&work.now, &key)
+            if state == 0 or (self.known_parents is not None and key.data[:key.size] in self.known_parents):
+                return 0
+            if state == 1 and (reference.parent_exists(self.core, self.rows, outer_key(key.data, key.size))
+                               if reference.parents_expire else read_own(self.core, key.data, key.size, True, NULL)):
+                if self.known_parents is not None and not reference.parents_expire:
+                    if len(self.known_parents) >= MAX_KNOWN_PARENTS:
+                        self.known_parents.clear()
+                    self.known_parents.add(key.data[:key.size])
+                return 0
+        finally:
+            buffer_free(&key)
+        self.later().orphans.append((reference, self.row_key(work)))
+        return 0
+
+    cdef int depart(self, ReferenceRule reference, const RowValues *before, const RowValues *now) except -1:
+        """Records that a parent no longer has its values, if it may have children. `now` NULL: it was deleted."""
+        if self.known_parents:
+            self.known_parents.clear()
+        if (self.unfinished is not None and self.unfinished.waiting) or reference.may_have_children(self.core, before):
+            reference.note(self.later().departures, self.format.decode(before, reference.parent_positions),
+                           None if now == NULL else self.format.decode(now, reference.parent_positions))
+        return 0
+
+    cdef int note_change(self, Operation operation, const RowValues *now, const RowValues *before,
+                         Work *work) except -1:
+        """Ends the change of one row."""
+        work.mark = write_set_mark(self.core.writes)
+        if operation.after_row:
+            self.later().changes.append((operation.after_row,
+                                         None if now == NULL else tuple(self.format.decode(now, None)),
+                                         None if before == NULL else tuple(self.format.decode(before, None))))
+        if operation.after_statement:
+            self.later().operations[operation] = None
+        return 0
+
+    # ---------------------------------------------------------------- stored rows
+
+    cdef bint read_row(self, bytes row_key, bytes record, Work *work) except -1:
+        """Reads the row at `row_key` into `work.before`."""
+        cdef const char *data
+        cdef size_t size
+        self.is_disturbed(work)
+        work.old.size = 0
+        if record is None or work.is_disturbed:
+            self.set_key(work, row_key)
+            if read_own(self.core, work.key.data, work.key.size, False, &work.old) == 0:
+                return False
+            data, size = work.old.data, work.old.size
+        else:
+            data, size = PyBytes_AS_STRING(record), PyBytes_GET_SIZE(record)
+        work.stored, work.stored_size = data, size
+        checked(self.format.read(PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key), data, size, True, &work.before))
         return True
 
-    cdef bint exchange_documents(self, TransactionCore core, bytes row_key, Work *work) except -1:
-        """Updates the entries in indexes over documents. False: refused, and nothing was written."""
-        cdef const char *p = PyBytes_AS_STRING(row_key)
-        cdef size_t size = PyBytes_GET_SIZE(row_key)
-        cdef Entries before, now
-        entries_init(&before)
-        entries_init(&now)
-        try:
-            return (self.gather_documents(&work.before, p, size, &before)
-                    and self.gather_documents(&work.now, p, size, &now)
-                    and exchange_entries(core, &before, &now, row_key))
-        finally:
-            entries_free(&before)
-            entries_free(&now)
+    cdef int require_same(self, bytes row_key, Work *work) except -1:
+        """Refuses to go on with the row of read_row() if a trigger or function has changed it since."""
+        if self.is_disturbed(work):
+            self.set_key(work, row_key)
+            work.record.size = 0
+            if not read_own(self.core, work.key.data, work.key.size, False, &work.record) or (
+                    work.record.size != work.stored_size or memcmp(work.record.data, work.stored, work.stored_size)):
+                raise self.rules.changed_meanwhile()
+        return 0
 
-    # ---- delete
+    cdef bint update_row(self, Operation operation, bytes row_key, tuple values, bint waits, Work *work) except -1:
+        """Changes the row of read_row(). `waits`: its unique keys need not be free until the statement ends."""
+        cdef list row, old
+        cdef uint32_t i
+        memcpy(work.now.items, work.before.items, self.format.count * sizeof(ValueBytes))
+        if self.are_final(operation, values, False) and not (operation.has_steps or self.view_checks):
+            self.encode(values, operation.positions, False, None, &work.now)
+        else:
+            old = self.format.decode(&work.before, None if self.view_checks else operation.reads)
+            row = old[:]
+            for i in range(operation.width):
+                row[operation.position_array[i]] = values[i]
+            if not self.complete(operation, row, old, work):
+                return False
+            self.encode(row, operation.writes, True, old, &work.now)
+        self.require_same(row_key, work)
+        self.replace_row(operation, row_key, waits, work)
+        return True
 
-    def delete(self, TransactionCore core not None, bytes row_key not None, tuple old not None):
-        """Removes the row `old` at `row_key`. False: a document has too many entries, and nothing was written."""
+    cdef bint delete_row(self, Operation operation, bytes row_key, bytes record, tuple indexes, bint reads,
+                         Work *work) except -1:
+        """`reads`: the caller wants the row in `work.before`."""
+        if (reads or record is None or indexes or operation.before or operation.children or operation.after_row) and (
+                not self.read_row(row_key, record, work)):
+            return False
+        if operation.before:
+            old = tuple(self.format.decode(&work.before, None))
+            for trigger in operation.before:
+                if trigger.fire(self.rows.routines, None, old) is None:
+                    return False
+            self.require_same(row_key, work)
+        self.remove_row(operation, row_key, indexes, work)
+        return True
+
+    # ---------------------------------------------------------------- one row at a time, for Python
+
+    def insert_one(self, Operation operation not None, tuple values not None):
         cdef Work work
-        core.require_open()
-        self.check_width(old)
-        self.begin(&work)
         try:
-            if self.indexes or self.documents:
-                row_values(self.format.kinds, old, self.format.count, work.before.items, &work.before.bytes)
-            return self.remove_row(core, row_key, bool(self.indexes or self.documents), &work)
+            self.begin(&work, False)
+            row = self.new_row(operation, values, False, &work)
+            if row is None:
+                return None
+            self.add_row(operation, self.numbers.next_row_ids(self.rules.number, 1).start
+                         if self.format.has_hidden_key else None, NO_ARBITER, &work)
+            return self.row_key(&work), tuple(row[:self.format.count])
         finally:
             self.end(&work)
 
-    cdef bint remove_row(self, TransactionCore core, bytes row_key, bint with_entries, Work *work) except -1:
-        cdef const char *p = PyBytes_AS_STRING(row_key)
-        cdef size_t size = PyBytes_GET_SIZE(row_key)
-        if with_entries:
-            if not self.gather(&work.before, p, size, &work.entries):
-                return False
-            delete_entries(core, &work.entries)
-        work.key.size = 0
-        checked(buffer_append(&work.key, self.format.start, self.format.start_size))
-        checked(buffer_append(&work.key, p, size))
-        add(core, KIND_DELETE, work.key.data, work.key.size, NULL, 0)
-        return True
-
-
-# -------------------------------------------------------------------- what programs call (changes/programs.py)
-
-@cython.final
-cdef class RowInsert:
-    """Calls insert_many() and reports a failure unless all rows are inserted."""
-
-    cdef RowWriter writer
-    cdef tuple tests
-    cdef tuple parents
-
-    def __init__(self, RowWriter writer not None, tuple tests not None, tuple parents not None):
-        self.writer, self.tests, self.parents = writer, tests, parents
-
-    def __call__(self, core, list rows not None, bint is_raw):
-        """The number of rows. None: one was refused; others may have been written."""
-        cdef size_t count = self.writer.insert_many(core, rows, None, self.tests, is_raw, self.parents)
-        return count if count == <size_t> len(rows) else None
-
-
-@cython.final
-cdef class RowUpdate:
-    """Changes stored rows. Each is a tuple that begins with the new values for `positions`, followed by the row
-    key, and the record or None."""
-
-    cdef RowWriter writer
-    cdef uint32_t width
-    cdef uint32_t *positions
-    cdef bint sets_key               # one of the positions is in the primary key
-    cdef bint reads_key              # the key's values are needed: for `sets_key`, or for foreign keys
-    cdef tuple tests
-    cdef tuple parents
-
-    def __cinit__(self, RowWriter writer not None, positions, tuple tests not None, tuple parents not None):
-        cdef ColumnIndex parent
-        cdef uint32_t i
-        self.writer, self.tests, self.parents, self.width = writer, tests, parents, len(positions)
-        self.positions = position_array(positions, self.width, writer.format.count)
-        for i in range(self.width):
-            self.sets_key = self.sets_key or writer.is_in_key(self.positions[i])
-        self.reads_key = self.sets_key
-        for parent in parents:
-            for i in range(parent.codec.count):
-                self.reads_key = self.reads_key or writer.is_in_key(parent.positions[i])
-
-    def __dealloc__(self):
-        free(self.positions)
-
-    def __call__(self, TransactionCore core not None, list rows not None, bint is_raw):
-        """The number of rows. None: a primary key changes, a unique key is taken, a required value or a parent is
-        missing, or a test is False; other rows may have been written."""
-        cdef RowWriter writer = self.writer
-        cdef uint32_t width = self.width
-        cdef tuple row
-        cdef bytes row_key
-        cdef set parent_cache = set() if self.parents else None
+    def update_one(self, Operation operation not None, bytes row_key not None, tuple values not None, tuple returned):
         cdef Work work
-        core.require_open()
-        writer.begin(&work)
         try:
-            for row in rows:
-                if PyTuple_GET_SIZE(row) < width + 2:
-                    raise ValueError(f"{len(row)} values for {width} changes, a row key and a record")
-                row_key = row[width]
-                if not none_is_false(self.tests, row) or not writer.read_row(
-                        core, row_key, row[width + 1], self.reads_key, &work):
-                    return None
-                memcpy(work.now.items, work.before.items, writer.format.count * sizeof(ValueBytes))
-                if not writer.set_values(row, self.positions, width, &work.now) or (
-                        self.sets_key and not writer.keeps_key(row_key, &work)) or (
-                        self.parents and not have_parents(core, self.parents, parent_cache, &work.now)) or (
-                        not writer.replace_row(core, row_key, &work)):
-                    return None
-            return len(rows)
+            self.begin(&work, False)
+            if not (self.read_row(row_key, None, &work) and self.update_row(operation, row_key, values, True, &work)):
+                return None
+            return self.row_key(&work), tuple(self.format.decode(&work.now, returned))
         finally:
-            writer.end(&work)
+            self.end(&work)
 
-
-@cython.final
-cdef class RowDelete:
-    """Removes stored rows. Each is a tuple that begins with the row key and the record or None."""
-
-    cdef RowWriter writer
-
-    def __init__(self, RowWriter writer not None):
-        self.writer = writer
-
-    def __call__(self, TransactionCore core not None, list rows not None, bint is_raw):
-        """The number of rows. None: one is missing or has too many entries; others may have been removed."""
-        cdef RowWriter writer = self.writer
-        cdef bint with_entries = bool(writer.indexes or writer.documents)
-        cdef ColumnIndex index
-        cdef tuple row
+    def delete_one(self, Operation operation not None, bytes row_key not None):
         cdef Work work
-        core.require_open()
-        writer.begin(&work)
         try:
-            if len(rows) >= MIN_SORTED_DELETES and not writer.documents:
-                for index in writer.indexes:
-                    if not self.delete_entries_of(core, index, rows, &work):
-                        return None
-                with_entries = False
-            for row in rows:
-                if with_entries and not writer.read_row(core, row[0], row[1], False, &work):
-                    return None
-                if not writer.remove_row(core, row[0], with_entries, &work):
-                    return None
-            return len(rows)
+            self.begin(&work, False)
+            return self.delete_row(operation, row_key, None, operation.indexes, False, &work)
         finally:
-            writer.end(&work)
+            self.end(&work)
 
-    cdef bint delete_entries_of(self, TransactionCore core, ColumnIndex index, list rows, Work *work) except -1:
-        """Deletes the entries of all rows from one index in key order, which is faster for the store."""
-        cdef bytes row_key
-        cdef Buffer keys, entries
+    def completed(self, Operation operation not None, values):
+        cdef list row = list(values)
+        if len(row) != self.format.count:
+            raise ValueError(f"{len(row)} values for a row of {self.format.count}")
+        return tuple(row) if self.complete(operation, row, None, NULL) else None
+
+    def encoded(self, rows, first_id=None):
+        cdef Work work
+        cdef list pairs = []
         cdef tuple row
-        buffer_init(&keys, NULL, 0)
-        buffer_init(&entries, NULL, 0)
         try:
+            self.begin(&work, False)
             for row in rows:
-                row_key = row[0]
-                if not self.writer.read_row(core, row_key, row[1], False, work):
-                    return False
-                checked(index.append_entry(&work.before, PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key), &keys,
-                                           &entries))
-            delete_sorted(core, &keys, &entries)
-            return True
+                if PyTuple_GET_SIZE(row) != self.format.count:
+                    raise ValueError(f"{len(row)} values for a row of {self.format.count}")
+                row_values(self.format.kinds, row, self.format.count, work.now.items, &work.now.bytes)
+                self.put_key(&work, None if first_id is None else first_id + len(pairs))
+                work.record.size = 0
+                checked(self.format.put_record(&work.now, &work.record))
+                pairs.append((outer_key(work.key.data, work.key.size), work.record.data[:work.record.size]))
+            return pairs
         finally:
-            buffer_free(&keys)
-            buffer_free(&entries)
+            self.end(&work)

@@ -1,35 +1,260 @@
-"""Which changes have a program, and who compiles it."""
+"""Compiles INSERT, UPDATE, DELETE and MERGE to programs (programs.py).
+
+The query of a program computes what it can before the first row is changed. Calls of users' functions that may change
+rows are left for the moment when their row is written, so that they see the rows before it.
+"""
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core._ext.rows.row_changes import OnConflict, RowChange, RowDelete, RowInsert, RowUpdate
 from phantomdb.core.query import plan
-from phantomdb.core.query.changes.programs import ChangeProgram, Compiler, NotPlain
-from phantomdb.core.query.errors import FeatureNotSupported
-from phantomdb.core.query.planning.facts import ROUTINE, WRITES, facts, traits_of
+from phantomdb.core.query.changes.merges import Clause, RowMerge
+from phantomdb.core.query.changes.programs import ChangeProgram, over_row
+from phantomdb.core.query.planning.facts import PARAMETER, SUBQUERY, WRITES, facts, traits_of
+from phantomdb.core.query.planning.rewrite import columns_of, outputs, references, substitute, transform, walk
+from phantomdb.core.tables.reach import reach_of
+from phantomdb.core.tables.statement import finish, require_changeable
+from phantomdb.core.values import BYTES
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.row_expressions import RowExpression
+    from phantomdb.core._ext.rows.write_rules import Operation
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.engine import QueryEngine
 
+_NO_RECORD = plan.Literal(BYTES, None)
 
-def compile_change(statement: plan.Change, engine: QueryEngine, catalog: Catalog) -> ChangeProgram | None:
-    """The program, or None: the statement needs the general path."""
-    table = catalog.table(statement.table)
-    stored = [*(column.default or column.generated for column in table.columns),
-              *(check.condition for check in table.checks)]
-    try:
-        # users' functions see the rows that the statement has written before
-        if traits_of(statement) & WRITES or any(item and facts(item.bound).traits & ROUTINE for item in stored):
+
+def compile_change(statement: plan.Change, engine: QueryEngine, catalog: Catalog, *, reads_records: bool
+                   ) -> ChangeProgram:
+    """`reads_records`: the query may return stored records, which only the row executor can. Raises WrongObjectType
+    and FeatureNotSupported."""
+    compiler = _Compiler(statement, engine, catalog)
+    match statement:
+        case plan.Insert():
+            return compiler.insert(statement)
+        case plan.Merge():
+            return compiler.merge(statement)
+    return compiler.stored(statement, reads_records and not traits_of(statement) & WRITES)
+
+
+class _Compiler:
+    """Compiles one statement."""
+
+    def __init__(self, statement: plan.Change, engine: QueryEngine, catalog: Catalog) -> None:
+        self.statement, self.numbers = statement, engine.tables.sequences
+        self.rules = engine.tables.layouts.rules(catalog, statement.table)
+        require_changeable(self.rules.table)
+        self.positions = self.rules.layout.positions
+        self.width = len(self.positions)
+        self.source: plan.Node = statement.source
+        self.items: list[plan.Item] = []                     # what the query computes
+        self.late: tuple[RowExpression, ...] | None = None
+        self.operations: list[tuple[Operation, list[int]]] = []          # with the columns that may get defaults
+        self.subqueries: list[plan.Query] = []
+        self.expressions: list[plan.Expression] = []
+
+    # ---------------------------------------------------------------- the statements
+
+    def insert(self, statement: plan.Insert) -> ChangeProgram:
+        assignments = sorted((item for item in statement.assignments if not isinstance(item.expression, plan.Default)),
+                             key=lambda item: self.positions[item.target])
+        expressions = [item.expression for item in assignments]
+        values: list[tuple[plan.Expression, ...]] = []
+        if isinstance(self.source, plan.Values):
+            numbers = [column.id for column in self.source.columns]
+            for row in self.source.rows:
+                cells = dict(zip(numbers, row, strict=True))
+                values.append(tuple([_with_cells(expression, cells) for expression in expressions]))
+        if not values:
+            expressions = self.without_late_calls(expressions) or [_NO_RECORD]         # a query needs a column
+            self.compute(expressions)
+        positions = tuple([self.positions[item.target] for item in assignments])
+        given = {position for at, position in enumerate(positions)
+                 if not any(isinstance(row[at], plan.Default) for row in values)}
+        operation = self.rules.inserting(positions)
+        self.operations.append((operation, [position for position in range(self.width) if position not in given]))
+        returned = self.returned(statement.returning, {}, len(expressions))
+        change = RowInsert(operation, self.numbers, finish, *returned, self.on_conflict(statement.on_conflict))
+        return self.program(change, values=tuple(values))
+
+    def without_late_calls(self, expressions: list[plan.Expression]) -> list[plan.Expression]:
+        """Moves calls of functions that may change rows from the SELECT list of an INSERT into its expressions."""
+        source = self.source
+        if not isinstance(source, plan.Project) or not any(facts(item.expression).traits & WRITES
+                                                           for item in source.items):
+            return expressions
+        meanings = {item.column.id: self.early(item.expression) for item in source.items}
+        self.source, self.items = plan.Project(source.input, tuple(self.items)), []
+        return [_with_cells(expression, meanings) for expression in expressions]
+
+    def on_conflict(self, clause: plan.OnConflict | None) -> OnConflict | None:
+        if clause is None:
             return None
-        match statement:
-            case plan.Update():
-                return Compiler(statement, engine, catalog).update(statement)
-            case plan.Delete():
-                return Compiler(statement, engine, catalog).delete(statement)
-            case plan.Insert():
-                from phantomdb.core.query.changes.inserts import InsertCompiler
-                return InsertCompiler(statement, engine, catalog).insert(statement)
-    except (NotPlain, FeatureNotSupported, RecursionError):
-        pass
-    return None
+        if not clause.assignments:
+            return OnConflict(clause.index)
+        existing = self.stored_positions(clause.existing)
+        columns = existing | {number: self.width + at for number, at in self.stored_positions(clause.proposed).items()}
+        expressions = [item.expression for item in clause.assignments]
+        used = columns_of((*expressions, clause.condition))
+        return OnConflict(
+            clause.index, self.updating(clause.assignments), self.over(expressions, columns, 2 * self.width),
+            None if clause.condition is None else self.over([clause.condition], columns, 2 * self.width)[0],
+            [position for number, position in existing.items() if number in used])
+
+    def stored(self, statement: plan.Update | plan.Delete, reads_records: bool) -> ChangeProgram:
+        """An UPDATE or a DELETE."""
+        is_scan = _is_scan(self.source)
+        record = self.record(statement.key) if is_scan and reads_records else _NO_RECORD
+        assignments = statement.assignments if isinstance(statement, plan.Update) else ()
+        wanted = set() if statement.returning is None else references(
+            tuple([item.expression for item in statement.returning.items])) - columns_of(statement.returning.stored)
+        others = [column for column in outputs(self.source) if column.id in wanted]
+        self.compute([*(item.expression for item in assignments), statement.key, record, *others])
+        first = len(assignments) + 2
+        returned = self.returned(statement.returning, {column.id: first + at for at, column in enumerate(others)},
+                                 first + len(others))
+        change: RowChange
+        if isinstance(statement, plan.Update):
+            change = RowUpdate(self.updating(assignments), self.numbers, finish, *returned)
+        else:
+            self.operations.append((self.rules.deleting(), []))
+            change = RowDelete(self.rules.deleting(), self.numbers, finish, *returned)
+        key = [item.expression for item in self.items].index(statement.key)
+        return self.program(change, key=None if is_scan else key)
+
+    def merge(self, statement: plan.Merge) -> ChangeProgram:
+        self.early(statement.key)
+        early = [[self.early(expression) for expression in (clause.condition or plan.TRUE,
+                                                            *(item.expression for item in clause.assignments))]
+                 for clause in statement.clauses]
+        clauses = []
+        for clause, expressions in zip(statement.clauses, early, strict=True):
+            condition, *values = self.over_items(expressions)
+            clauses.append(Clause(clause.is_matched, condition, self.merging(clause), tuple(values)))
+        return self.program(RowMerge(self.rules, clauses))
+
+    def merging(self, clause: plan.MergeClause) -> Operation | None:
+        if clause.action is plan.MergeAction.NOTHING:
+            return None
+        if clause.action is plan.MergeAction.UPDATE:
+            return self.updating(clause.assignments)
+        operation = self.rules.deleting() if clause.action is plan.MergeAction.DELETE else self.rules.inserting(
+            tuple([self.positions[item.target] for item in clause.assignments]))
+        self.operations.append((operation, list(range(self.width))))
+        return operation
+
+    def updating(self, assignments: Sequence[plan.Assignment]) -> Operation:
+        operation = self.rules.updating(tuple([self.positions[item.target] for item in assignments]))
+        self.operations.append((operation, [self.positions[item.target] for item in assignments
+                                            if isinstance(item.expression, plan.Default)]))
+        return operation
+
+    def program(self, change: RowChange | RowMerge, *, key: int | None = None,
+                values: tuple[tuple[plan.Expression, ...], ...] = ()) -> ChangeProgram:
+        statement, query = self.statement, None
+        if not values:
+            items = self.items or [plan.Item(plan.extra_column(BYTES), _NO_RECORD)]
+            columns = tuple([item.column for item in items])
+            query = plan.Query(plan.Project(self.source, tuple(items)), ("",) * len(columns), columns)
+        cells = tuple([tuple([over_row(cell, subqueries=self.subqueries) for cell in row]) for row in values])
+        checks = statement.checks if isinstance(statement, plan.Insert | plan.Update) else ()
+        conditions = self.over([check.condition for check in checks], self.positions, self.width)
+        returning = (None if isinstance(statement, plan.Merge) else statement.returning) or plan.Returning((), (), ())
+        takes_many = bool(values) and not self.subqueries and len(self.operations) == 1 and not any(
+            facts(expression).traits & PARAMETER for expression in self.expressions)
+        return ChangeProgram(
+            self.rules.number, type(statement).__name__.upper(), query, cells, key, self.late,
+            any(facts(cell).traits & WRITES for row in values for cell in row), change,
+            tuple(zip([check.view for check in checks], conditions, strict=True)), tuple(self.subqueries), values,
+            tuple(self.expressions), takes_many, reach_of(self.operations), returning.names,
+            tuple([item.column.type for item in returning.items]))
+
+    # ---------------------------------------------------------------- the query
+
+    def record(self, key: plan.Column) -> plan.Expression:
+        """Makes the source return the record of the row whose ROW_KEY is `key`, if it can."""
+        scan = next(part for part in walk(self.source) if isinstance(part, plan.Scan))
+        if not any(item.source == plan.ROW_KEY and item.column.id == key.id for item in scan.columns):
+            return _NO_RECORD
+        record = plan.extra_column(BYTES, "record")
+        wider = replace(scan, columns=(*scan.columns, plan.ScanColumn(record, plan.ROW_RECORD)))
+        source = transform(self.source, lambda part: wider if part is scan else part)
+        if record not in outputs(source):                    # a node above the scan drops it
+            return _NO_RECORD
+        self.source = source
+        return record
+
+    def compute(self, expressions: Sequence[plan.Expression]) -> None:
+        """Makes the source rows consist of these values."""
+        if any(isinstance(expression, plan.Default) or facts(expression).traits & WRITES for expression in expressions):
+            self.late = self.over_items([self.early(expression) for expression in expressions])
+        else:
+            self.items = [plan.Item(plan.extra_column(expression.type), expression) for expression in expressions]
+
+    def early(self, expression: plan.Expression) -> plan.Expression:
+        """Lets the query compute what it can of an expression, and returns the rest."""
+        def computed(part: plan.Expression) -> plan.Column:
+            self.items.append(plan.Item(plan.extra_column(part.type), part))
+            return self.items[-1].column
+
+        if isinstance(expression, plan.Literal | plan.Default):
+            return expression
+        if not facts(expression).traits & WRITES:
+            return computed(expression)
+        return substitute(expression, lambda part, _: computed(part) if isinstance(part, plan.Column | plan.Subquery)
+                          else None)
+
+    # ---------------------------------------------------------------- expressions over rows
+
+    def over(self, expressions: Sequence[plan.Expression], columns: Mapping[int, int], width: int
+             ) -> tuple[RowExpression, ...]:
+        self.expressions += expressions
+        return tuple([over_row(expression, columns, width, self.subqueries) for expression in expressions])
+
+    def over_items(self, expressions: Sequence[plan.Expression]) -> tuple[RowExpression, ...]:
+        """The expressions over a row of the query."""
+        return self.over(expressions, {item.column.id: at for at, item in enumerate(self.items)},
+                         max(len(self.items), 1))
+
+    def stored_positions(self, columns: Iterable[plan.ScanColumn]) -> dict[int, int]:
+        return {item.column.id: self.positions[item.stored] for item in columns if item.stored > 0}
+
+    def returned(self, returning: plan.Returning | None, others: Mapping[int, int], source_width: int
+                 ) -> tuple[tuple[RowExpression, ...] | None, tuple[int, ...]]:
+        """The expressions of RETURNING, and the positions of the stored columns that they read. `others`: the
+        positions of columns in a source row."""
+        if returning is None:
+            return None, ()
+        stored = self.stored_positions(returning.stored)
+        columns = {number: self.width + position for number, position in others.items()} | stored | {
+            item.column.id: self.width + source_width for item in returning.stored if item.stored == plan.ROW_CHANGE}
+        expressions = [item.expression for item in returning.items]
+        used = columns_of(tuple(expressions))
+        return (self.over(expressions, columns, self.width + source_width + 1),
+                tuple([position for number, position in stored.items() if number in used]))
+
+
+def _with_cells(expression: plan.Expression, cells: Mapping[int, plan.Expression]) -> plan.Expression:
+    """`expression` with its columns replaced by `cells`, which are by column id. DEFAULT is NULL as a part of a value,
+    such as the field of a document."""
+    if isinstance(expression, plan.Column):
+        return cells[expression.id]
+
+    def cell(part: object, _is_inside: bool) -> plan.Expression | None:
+        if not isinstance(part, plan.Column):
+            return None
+        return plan.Literal(part.type, None) if isinstance(cells.get(part.id), plan.Default) else cells.get(part.id)
+
+    return substitute(expression, cell)
+
+
+def _is_scan(node: plan.Node) -> bool:
+    """Whether the node reads a single table, which gives each row once and can return its records."""
+    below = node
+    while isinstance(below, (plan.Project, plan.Filter)):
+        below = below.input
+    return isinstance(below, plan.Scan) and not facts(node).traits & SUBQUERY

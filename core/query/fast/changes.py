@@ -1,118 +1,159 @@
-"""Fast statements (statements.py) for changes: programs (changes/programs.py) that need no session.
+"""Fast statements (statements.py) for changes: they run a program (changes/programs.py) without binding it again.
 
-    VALUES            parameters -> cells -> the row writer, for one row of parameters or many at once
-    UPDATE, DELETE    the row executor finds the rows, if these are few; long statements must stay cancellable
+    FastChange       depends on its parameters and rows alone, so it needs only a TransactionCore
+    SessionChange    has triggers, rows that expire, or functions of the time or the session: it runs as any statement
 
-Such a change depends on its parameters and rows alone, and not on the time or a setting.
+A FastChange finds its rows by the row executor, and only if these are few, since long statements must stay cancellable.
 """
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.rows.row_expressions import ColumnValue, FunctionValue, RowExpression, computed_rows
+from phantomdb.core._ext.rows.row_changes import RowChange
+from phantomdb.core._ext.rows.row_expressions import (
+    ColumnValue, FunctionValue, ParameterTypes, RowExpression, computed_rows,
+)
+from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.query import plan
-from phantomdb.core.query.changes.programs import ChangeProgram, compiled_cell, rows_of_cells
+from phantomdb.core.query.changes.programs import ChangeProgram, over_row, rows_of_cells
+from phantomdb.core.query.errors import CharacterNotInRepertoire, StatementTooComplex
+from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.parts import PLAIN_MOMENTS, NotFast, Preparer, simple_scan_of
-from phantomdb.core.query.fast.queries import fitting
-from phantomdb.core.query.fast.statements import FastChange, Parameters, Row, values_of
-from phantomdb.core.query.planning.facts import CONTEXT, facts
+from phantomdb.core.query.fast.statements import FALLBACK_ERRORS, FastChange, FastStatement, Parameters, Row, values_of
+from phantomdb.core.query.planning.facts import CONTEXT, ELSEWHERE, PARAMETER, SUBQUERY, facts
 from phantomdb.core.query.rows.executor import MOST_COST
-from phantomdb.core.tables.layout import takes_values
+from phantomdb.core.query.session import Session, StalePlan
+from phantomdb.core.tables.rules import takes_values
 from phantomdb.core.values import Kind
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
+    from phantomdb.core.query.result import Result
+    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.tables.rows import RowTransaction
+
+# (transaction, parameters) -> the result of a change's query; None: an executor must run it.
+Read = Callable[["TransactionCore", Parameters], list[Row] | None]
 
 
-def prepare(statement: plan.Insert | plan.Update | plan.Delete, prepared: PreparedQueries, catalog: Catalog, tag: str
-            ) -> FastChange | None:
-    """The change as a fast statement, or None if it cannot be one."""
+def prepare(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog) -> FastStatement | None:
+    """The change as a fast statement, or None if its parameters do not tell their types."""
     program = prepared.change(statement, catalog)
-    if program is None or not program.is_immutable:
+    query = None if program.query is None else prepared.of(program.query, catalog)
+    fits = fitting((*program.values, program.expressions, () if query is None else (query.query.plan,)))
+    if fits is None:
         return None
-    change = _of_values(program, statement, catalog.table(program.table), catalog, tag) if program.query is None else \
-        _of_query(program, prepared.of(program.query, catalog), prepared.engine, catalog, tag)
-    if change is None:
-        return None
-    change.add_relations(program.fences)
-    change.takes_numbers = isinstance(statement, plan.Insert) and any(
-        column.sequence is not None for column in catalog.table(program.table).columns)
-    if statement.returning is not None:
-        change.names = statement.returning.names
-        change.types = tuple([item.column.type for item in statement.returning.items])
-    return change
+    try:
+        read = None if query is None else _read_by_key(query.query, Preparer(prepared.engine, catalog, program.tag))
+    except NotFast:
+        read = None
+    change = program.change
+    if not isinstance(change, RowChange) or _needs_session(program, query):
+        return SessionChange(catalog, program, fits, read)
+    fast = _of_values(program, change, fits, catalog) if query is None else _of_query(
+        program, change, fits, read or _read_few(query), catalog)
+    fast.add_relations(program.reach.fences)
+    fast.takes_numbers = change.takes_numbers
+    if program.names:
+        fast.names, fast.types = program.names, program.types
+    return fast
 
 
-def _of_values(program: ChangeProgram, statement: Any, table: Table, catalog: Catalog, tag: str) -> FastChange | None:
-    run = program.run
-    # each row of parameters is a separate statement, so a later one may change what an earlier one wrote
-    is_alone = statement.on_conflict is not None and bool(statement.on_conflict.assignments)
-    plain = _plain_cells(program, table)
-    if plain is not None:
-        write, width = program.write, len(plain)
-
-        def take(core: TransactionCore, parameters: Parameters) -> Any:
-            return run(core, computed_rows((parameters,), plain), True)
-
-        def take_itself(core: TransactionCore, parameters: Parameters) -> Any:
-            return write(core, [tuple(parameters)], True) if len(parameters) == width else None
-
-        if program.returning is None and _are_parameters_in_order(program.cells[0]):
-            take = take_itself
-
-        def take_many(core: TransactionCore, rows: Sequence[Parameters]) -> int | None:
-            return _count(run(core, computed_rows(rows, plain), True))
-
-        return FastChange(catalog, tag, True, program.table, take, None if is_alone else take_many)
-    fits = fitting(program.cells)
-    if fits is None or any(facts(cell).traits & CONTEXT and _moment(cell) is None for row in program.cells
-                           for cell in row):
-        return None
-    cells = tuple([tuple([_moment(cell) or compiled_cell(cell) for cell in row]) for row in program.cells])
-    fit_all = fits.all
-
-    def apply(core: TransactionCore, parameters: Parameters) -> Any:
-        return run(core, rows_of_cells(cells, (parameters,))) if fits(parameters) else None
-
-    def apply_many(core: TransactionCore, rows: Sequence[Parameters]) -> int | None:
-        return _count(run(core, rows_of_cells(cells, rows))) if fit_all(rows) else None
-
-    return FastChange(catalog, tag, True, program.table, apply, None if is_alone else apply_many)
+def _needs_session(program: ChangeProgram, query: PreparedQuery | None) -> bool:
+    parts = [*(cell for row in program.values for cell in row if _moment(cell) is None), *program.expressions,
+             *(() if query is None else (query.query.plan,))]
+    return program.reach.needs_session or bool(program.subqueries or program.view_checks) or any(
+        facts(part).traits & (CONTEXT | ELSEWHERE) for part in parts)
 
 
-def _count(changed: int | list[Any] | None) -> int | None:
-    return len(changed) if isinstance(changed, list) else changed
+class SessionChange(FastStatement):
+    """Unlike other fast statements, it raises the errors of its change."""
+
+    __slots__ = ("_fits", "_program", "_read")
+
+    def __init__(self, catalog: Catalog, program: ChangeProgram, fits: ParameterTypes, read: Read | None) -> None:
+        super().__init__(catalog, program.tag, True)
+        self._program, self._fits, self._read = program, fits, read
+
+    def run(self, session: SessionState, parameters: Parameters) -> Result | None:
+        if session.is_failed or (values := self._fits(parameters)) is None:
+            return None
+        assert isinstance(session, Session)
+
+        def work(rows: RowTransaction) -> Result:
+            if rows.catalog is not self.catalog and not self.is_for(rows.catalog):
+                raise StalePlan
+            source = None if self._read is None else self._read(rows.transaction.core, values)
+            result = session.executor.change(self._program, rows, values, source)
+            if not self.used <= rows.fenced:
+                rows.fence_all(self.used, writes=True)
+            return result
+
+        try:
+            return session.run(work)
+        except (StalePlan, FieldMismatch):
+            return None
+        except RecursionError:
+            raise StatementTooComplex from None
+        except UnicodeEncodeError as error:
+            raise CharacterNotInRepertoire(f"half a surrogate pair is not a character: {error.reason}") from None
 
 
-def _plain_cells(program: ChangeProgram, table: Table) -> tuple[RowExpression, ...] | None:
+# -------------------------------------------------------------------- VALUES
+
+def _of_values(program: ChangeProgram, change: RowChange, fits: ParameterTypes, catalog: Catalog) -> FastChange:
+    attempt, raw = change.attempt, _raw_cells(program, change)
+    if raw is not None:
+        count = len(fits)
+
+        def apply(core: TransactionCore, parameters: Parameters, rows: RowTransaction | None = None) -> object:
+            return None if len(parameters) != count else attempt(
+                core, rows, computed_rows((parameters,), raw), (), True)
+
+        def apply_many(core: TransactionCore, many: Sequence[Parameters], rows: RowTransaction | None = None) -> object:
+            return _count(attempt(core, rows, computed_rows(many, raw), (), True)) if (
+                set(map(len, many)) == {count}) else None
+    else:
+        cells = tuple([tuple([_moment(value) or cell for value, cell in zip(*row, strict=True)])
+                       for row in zip(program.values, program.cells, strict=True)])
+
+        def apply(core: TransactionCore, parameters: Parameters, rows: RowTransaction | None = None) -> object:
+            values = fits(parameters)
+            return None if values is None else attempt(core, rows, rows_of_cells(cells, (values,)), values)
+
+        def apply_many(core: TransactionCore, many: Sequence[Parameters], rows: RowTransaction | None = None) -> object:
+            values = fits.all(many)
+            return None if values is None else _count(attempt(core, rows, rows_of_cells(cells, values), ()))
+
+    return FastChange(catalog, program.tag, True, program.table, apply, apply_many if program.takes_many else None)
+
+
+def _count(changed: int | list[Row]) -> int:
+    return changed if isinstance(changed, int) else len(changed)
+
+
+def _raw_cells(program: ChangeProgram, change: RowChange) -> tuple[RowExpression, ...] | None:
     """The cells of one row, if its parameters go to columns without conversion. Then the writer checks the classes and
     bounds of the values, so that parameters may be of any class."""
-    if len(program.cells) != 1:
+    if len(program.values) != 1 or any(facts(expression).traits & PARAMETER for expression in program.expressions):
         return None
-    compiled = []
-    for position, cell in enumerate(program.cells[0]):
-        type_ = table.columns[position].type if position < len(table.columns) else None
-        if isinstance(cell, plan.Literal) and (cell.value is None or type_ is None or takes_values(type_)):
-            compiled.append(compiled_cell(cell))
+    compiled, columns = [], change.operation.rules.table.columns
+    for position, cell in zip(change.operation.positions, program.values[0], strict=True):
+        type_ = columns[position].type
+        if isinstance(cell, plan.Default) or (isinstance(cell, plan.Literal) and (
+                cell.value is None or takes_values(type_))):
+            compiled.append(over_row(cell))
             continue
         argument = cell.argument if isinstance(cell, plan.Cast) and cell.type == type_ and (
             type_.kind in (Kind.INT, Kind.TEXT) or cell.argument.type.kind is Kind.NULL) else cell
-        if type_ is None or not isinstance(argument, plan.Parameter) or not takes_values(type_) or (
-                argument.type.kind not in (type_.kind, Kind.NULL)):
+        if not isinstance(argument, plan.Parameter) or not takes_values(type_) or (
+                argument.type.kind not in (type_.kind, Kind.NULL)) or type_.kind is Kind.INTERVAL:
             return None
         compiled.append(ColumnValue(argument.index))
     return tuple(compiled)
-
-
-def _are_parameters_in_order(cells: tuple[plan.Expression, ...]) -> bool:
-    """Whether the parameters, in order, are the row."""
-    arguments = [cell.argument if isinstance(cell, plan.Cast) else cell for cell in cells]
-    return [cell.index if isinstance(cell, plan.Parameter) else None for cell in arguments] == list(range(len(cells)))
 
 
 def _moment(cell: plan.Expression) -> RowExpression | None:
@@ -124,32 +165,35 @@ def _moment(cell: plan.Expression) -> RowExpression | None:
     return None
 
 
-def _of_query(program: ChangeProgram, prepared: PreparedQuery, engine: QueryEngine, catalog: Catalog, tag: str
-              ) -> FastChange | None:
-    fits = fitting(prepared.query)
-    if fits is None:
-        return None
-    run = program.run
-    try:
-        read = _read_by_key(prepared.query, Preparer(engine, catalog, tag))
-    except NotFast:
-        def read(core: TransactionCore, parameters: Parameters) -> Any:
-            row_plan = prepared.row_plan()
-            return None if row_plan is None or row_plan.cost > MOST_COST else prepared.rows(core, parameters)
+# -------------------------------------------------------------------- queries
 
-    def apply(core: TransactionCore, parameters: Parameters) -> Any:
-        rows = read(core, parameters) if fits(parameters) else None
-        return None if rows is None else run(core, rows)
+def _of_query(program: ChangeProgram, change: RowChange, fits: ParameterTypes, read: Read, catalog: Catalog
+              ) -> FastChange:
+    attempt, is_shaped = change.attempt, program.key is None and program.late is None
 
-    return FastChange(catalog, tag, True, program.table, apply)
+    def apply(core: TransactionCore, parameters: Parameters, rows: RowTransaction | None = None) -> object:
+        if (values := fits(parameters)) is None or (source := read(core, values)) is None:
+            return None
+        return attempt(core, rows, source if is_shaped else list(program.shaped(source, tuple(values))), values)
+
+    return FastChange(catalog, program.tag, True, program.table, apply)
 
 
-def _read_by_key(query: plan.Query, preparer: Preparer) -> Callable[[TransactionCore, Parameters], list[Row]]:
+def _read_few(query: PreparedQuery) -> Read:
+    def read(core: TransactionCore, parameters: Parameters) -> Any:
+        row_plan = query.row_plan()
+        return None if row_plan is None or row_plan.cost > MOST_COST else query.rows(core, parameters)
+    return read
+
+
+def _read_by_key(query: plan.Query, preparer: Preparer) -> Read:
     """A function that runs a query for one row by key with a call of the row reader, without operators."""
-    if not isinstance(query.plan, plan.Project):
+    if not isinstance(query.plan, plan.Project) or facts(query.plan).traits & SUBQUERY:
         raise NotFast
     simple = simple_scan_of(query.plan.input)
-    keys = preparer.key_operands(simple)
+    if simple.limit is not None:
+        raise NotFast
+    key_of = values_of(preparer.key_operands(simple))
     items = {item.column.id: item.expression for item in query.plan.items}
     used = frozenset[int]().union(*[facts(expression).columns for expression in items.values()])
     sources = {item.column.id: item.source for item in simple.scan.columns if item.column.id in used}
@@ -157,15 +201,12 @@ def _read_by_key(query: plan.Query, preparer: Preparer) -> Callable[[Transaction
         raise NotFast
     get = preparer.layout(simple.scan.table).reader(preparer.engine, list(sources.values())).get
     positions = {number: position for position, number in enumerate(sources)}
-    expressions = tuple([compiled_cell(items[column.id], positions) for column in query.columns])
-    if len(keys) == 1 and keys[0].convert is None and (index := keys[0].index) is not None:          # the usual case
-        def read(core: TransactionCore, parameters: Parameters) -> list[Row]:
-            rows: list[Row] = get(core, (parameters[index],))
-            return computed_rows([(*rows[0], *parameters)], expressions) if rows else rows
-        return read
-    values = values_of(keys)
+    expressions = tuple([over_row(items[column.id], positions, len(positions)) for column in query.columns])
 
-    def read_many(core: TransactionCore, parameters: Parameters) -> list[Row]:
-        rows: list[Row] = get(core, values(parameters))
+    def read(core: TransactionCore, parameters: Parameters) -> list[Row] | None:
+        try:
+            rows: list[Row] = get(core, key_of(parameters))
+        except FALLBACK_ERRORS:                              # the key needs a conversion
+            return None
         return computed_rows([(*rows[0], *parameters)], expressions) if rows else rows
-    return read_many
+    return read

@@ -1,11 +1,11 @@
 """Decides which plans run as fast statements (statements.py).
 
     one call of the row reader                                reads.py
-    changes with a program                                    changes.py
+    changes                                                   changes.py
     other queries that depend on their tables alone           the row executor, prepared (queries.py)
 
-Values are parameters and constants, with conversions that depend on no setting. Tables whose rows expire need the
-general path.
+The values of a query are parameters and constants, with conversions that depend on no setting. Queries of tables whose
+rows expire need the general path.
 """
 from __future__ import annotations
 
@@ -35,8 +35,7 @@ def prepare(statement: plan.Statement, prepared: PreparedQueries, catalog: Catal
 
 
 def _prepared(statement: plan.Statement, prepared: PreparedQueries, catalog: Catalog, tag: str) -> FastStatement | None:
-    if isinstance(statement, (plan.Steps, plan.Merge)) or (
-            isinstance(statement, plan.Query) and statement.locks is not None):
+    if isinstance(statement, plan.Steps) or (isinstance(statement, plan.Query) and statement.locks is not None):
         return None
     try:
         if isinstance(statement, plan.Query) and not any(isinstance(part, plan.Scan) for part in walk(statement.plan)):
@@ -46,11 +45,11 @@ def _prepared(statement: plan.Statement, prepared: PreparedQueries, catalog: Cat
         return None
 
 
-def _of_tables(statement: plan.Query | plan.Insert | plan.Update | plan.Delete, prepared: PreparedQueries,
-               catalog: Catalog, tag: str) -> FastStatement | None:
+def _of_tables(statement: plan.Query | plan.Change, prepared: PreparedQueries, catalog: Catalog, tag: str
+               ) -> FastStatement | None:
     if not isinstance(statement, plan.Query):
         from phantomdb.core.query.fast import changes    # imported here since they load the modules for tables
-        return changes.prepare(statement, prepared, catalog, tag)
+        return changes.prepare(statement, prepared, catalog)
     from phantomdb.core.query.fast.parts import NotFast
     from phantomdb.core.query.fast.reads import ReadPreparer
     query = prepared.of(statement, catalog)

@@ -2,7 +2,7 @@
 
     PreparedQueries.of(query, catalog)   ->  PreparedQuery        cached by the plan object itself, which frontends keep
     PreparedQuery.rows(...)              ->  rows, or None: the vector executor must run `query`
-    PreparedQueries.change(statement, catalog)   ->  ChangeProgram (changes/programs.py), or None
+    PreparedQueries.change(statement, catalog)   ->  ChangeProgram (changes/programs.py)
     PreparedQueries.first(statement)     ->  its fast statement (statements.py), for the first run; frontends keep it
 
 Estimates choose the executor when a query is prepared, and again after many changes to its tables. A run of the row
@@ -18,7 +18,6 @@ from phantomdb.core._ext.rows.row_operators import TooManyRows
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query import plan
-from phantomdb.core.query.errors import WrongObjectType
 from phantomdb.core.query.planning.facts import RECORD, facts
 from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.rows import executor
@@ -101,19 +100,18 @@ class PreparedQueries:
         self._store(query, "query", prepared)
         return prepared
 
-    def change(self, statement: plan.Change, catalog: Catalog) -> ChangeProgram | None:
-        """The program of a change, from the cache if possible; None: it has no program."""
-        cached: tuple[Catalog, ChangeProgram | None] | None = self._cached(statement, "change")
+    def change(self, statement: plan.Change, catalog: Catalog, *, is_for_vector: bool = False) -> ChangeProgram:
+        """The program of a change, from the cache if possible. `is_for_vector`: that executor will run its query."""
+        kind = "vector change" if is_for_vector else "change"
+        cached: tuple[Catalog, ChangeProgram] | None = self._cached(statement, kind)
         if cached is None or (cached[0] is not catalog and cached[0].version != catalog.version):
             from phantomdb.core.query.changes.compile import compile_change
-            if (table := catalog.table(statement.table)).materialized is not None:
-                raise WrongObjectType(f'cannot change materialized view "{table.name}"', table=table.name)
-            program = compile_change(statement, self.engine, catalog)
-            if program is not None and program.query is not None and facts(program.query.plan).traits & RECORD and (
+            program = compile_change(statement, self.engine, catalog, reads_records=not is_for_vector)
+            if program.query is not None and facts(program.query.plan).traits & RECORD and (
                     self.of(program.query, catalog).row_plan() is None):
-                program = None                               # the vector executor cannot return stored records
+                program = compile_change(statement, self.engine, catalog, reads_records=False)
             cached = catalog, program
-            self._store(statement, "change", cached)
+            self._store(statement, kind, cached)
         return cached[1]
 
     def derived(self, source: T, make: Callable[[T], U]) -> U:

@@ -1,7 +1,7 @@
 """Statements so simple that they need no executor: parameters in, one call of the row reader or writer, rows out.
 
     FastRead      a point, a range of the primary key or of an index, or a row and the row to which it refers
-    FastChange    INSERT of a row, UPDATE or DELETE of the row with a key
+    FastChange    a change of few rows that needs no session
 
 plans.py and changes.py create them. Each is valid for one version of the catalog, and any thread may run it. A
 statement that converts a parameter is valid only for the Python classes with which it was bound. The others are exact:
@@ -193,19 +193,20 @@ class RangeRead:
 
 # -------------------------------------------------------------------- changes
 
-# (transaction, parameters) -> the number of changed rows, or the rows of RETURNING; None to give up.
-Change = Callable[["TransactionCore", Parameters], Any]
+# (transaction, parameters[, its rows if it is an explicit one]) -> the number of changed rows, or the rows of
+# RETURNING; None to give up.
+Change = Callable[..., Any]
 
 
 class FastChange(FastStatement):
-    """`apply_many`: (transaction, rows of parameters) -> the number of changed rows, or None to give up. `names` and
-    `types` are those of RETURNING; `names` is None without it."""
+    """`apply_many` takes rows of parameters, and gives a number. `names` and `types` are those of RETURNING; `names`
+    is None without it."""
 
     __slots__ = ("apply", "apply_many", "fences", "names", "table", "takes_numbers", "types")
 
     def __init__(self, catalog: Catalog, tag: str, is_exact: bool, table: int, apply: Change,
-                 apply_many: Callable[[TransactionCore, Sequence[Parameters]], int | None] | None = None,
-                 names: tuple[str, ...] | None = None, types: tuple[Type, ...] = ()) -> None:
+                 apply_many: Change | None = None, names: tuple[str, ...] | None = None, types: tuple[Type, ...] = ()
+                 ) -> None:
         super().__init__(catalog, tag, is_exact)
         self.table, self.apply, self.apply_many = table, apply, apply_many
         self.names, self.types = names, types
@@ -237,17 +238,17 @@ class FastChange(FastStatement):
             session.engine.figures.note(self.table, count)
         return count
 
-    def _one_by_one(self, core: TransactionCore, rows: Sequence[Parameters]) -> int | None:
+    def _one_by_one(self, core: TransactionCore, many: Sequence[Parameters], rows: RowTransaction | None = None
+                    ) -> int | None:
         total = 0
-        for parameters in rows:
-            count = self.apply(core, parameters)
+        for parameters in many:
+            count = self.apply(core, parameters, rows)
             if count is None:
                 return None
             total += count if self.names is None else len(count)
         return total
 
-    def _run_within(self, session: SessionState, rows: RowTransaction, apply: Callable[[TransactionCore, Any], Any],
-                    parameters: Any) -> Any:
+    def _run_within(self, session: SessionState, rows: RowTransaction, apply: Change, parameters: Any) -> Any:
         """Applies the change in the open transaction."""
         core = rows.transaction.core
         if not session.may_write or not core.is_open:
@@ -261,7 +262,7 @@ class FastChange(FastStatement):
         try:
             if not self.used <= rows.fenced:
                 rows.fence_all(self.used, writes=True)
-            count = apply(core, parameters)
+            count = apply(core, parameters, rows)
             if count is not None and core.settle():
                 count = None
                 if rows.transaction.is_holding:
@@ -273,7 +274,7 @@ class FastChange(FastStatement):
                 core.rollback_to(mark)
         return count
 
-    def _run(self, session: SessionState, apply: Callable[[TransactionCore, Any], Any], parameters: Any) -> Any:
+    def _run(self, session: SessionState, apply: Change, parameters: Any) -> Any:
         if session.rows is not None:
             return self._run_within(session, session.rows, apply, parameters)
         commits = session.commits

@@ -31,7 +31,7 @@ from phantomdb.core.query.transfer.runs import Pair, SortedRuns
 from phantomdb.core.query.transfer.values import Batch, column_type, values_of, values_or_errors
 from phantomdb.core.stopping import check
 from phantomdb.core.tables import violations
-from phantomdb.core.tables.constraints import Outgoing
+from phantomdb.core.tables.constraints import Reference
 from phantomdb.core.tables.index_layout import ByteRange, Row
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import DEFAULT, RowTransaction
@@ -303,8 +303,7 @@ class _Ingest:
         self.writer = RowStatement(rows).writer(number)
         self.layout: TableLayout = self.writer.layout
         self.table = self.layout.table
-        self.outgoing: list[tuple[Outgoing, set[bytes]]] = [
-            (Outgoing(rows, self.table, key), set()) for key in self.table.foreign_keys]
+        self.outgoing: list[tuple[Reference, set[bytes]]] = [(key, set()) for key in self.writer.rules.parents]
         self.snapshot = rows.transaction.snapshot_timestamp
         store = session.engine.store
         limit = SORT_BYTES // (1 + len(self.layout.indexes))
@@ -325,10 +324,10 @@ class _Ingest:
         """Adds the keys, records and index entries of a batch to the sorted runs."""
         rows = self.complete(batch)
         layout = self.layout
-        if layout.writer is not None and not layout.indexes and not self.outgoing:
+        if not layout.indexes and not self.outgoing:
             first = self.rows.sequences.next_row_ids(self.table.id, batch.row_count).start if (
                 layout.has_hidden_key) else None
-            self.runs[self.table.id].add(layout.writer.encoded(rows, first))
+            self.runs[self.table.id].add(self.writer.encoded(rows, first))
             return batch.row_count
         rows = list(rows)
         prefix = layout.keys.prefix
@@ -367,7 +366,7 @@ class _Ingest:
             completed = []
             with _RowInErrors(batch) as at:
                 for at.row, row in enumerate(rows):
-                    completed.append(writer.completed(row))
+                    completed.append(writer.checked(row))
             return completed
         for position in layout.not_null:
             if None in lists[position]:
@@ -376,7 +375,7 @@ class _Ingest:
                     raise violations.not_null(self.table, position, tuple(values[at.row] for values in lists))
         return rows
 
-    def require_parents(self, outgoing: Outgoing, verified: set[bytes], rows: Sequence[Row], batch: Batch) -> None:
+    def require_parents(self, outgoing: Reference, verified: set[bytes], rows: Sequence[Row], batch: Batch) -> None:
         """ForeignKeyViolation: a row has no parent. These reads are not recorded one by one, since check() covers the
         whole parent table."""
         keys = [outgoing.parent_key(row) for row in rows]
@@ -386,7 +385,7 @@ class _Ingest:
         with _RowInErrors(batch) as at:
             for at.row, (key, row) in enumerate(zip(keys, rows, strict=True)):
                 if key == b"" or key in missing:
-                    outgoing.verify(row)
+                    outgoing.require_parent(self.rows.transaction.core, self.rows, row)
         if len(verified) > CACHED_PARENTS:
             verified.clear()
         verified.update(new_keys)

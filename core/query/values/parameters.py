@@ -1,13 +1,14 @@
-"""Converts parameters from NumPy, pandas and Arrow to Python's own types. This loads none of the libraries: a class
-names its module."""
+"""Converts parameters to the values that plans take. Those of NumPy, pandas and Arrow become Python's own types first;
+this loads none of the libraries, since a class names its module."""
 from __future__ import annotations
 
 import datetime
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from typing import Any
 
 from phantomdb.core.query.errors import DatetimeOutOfRange, StatementTooComplex
+from phantomdb.core.values import Interval
 
 _OWN = frozenset({None.__class__, bool, int, float, str, bytes, Decimal, dict, datetime.date, datetime.timedelta})
 
@@ -43,6 +44,31 @@ def own_value(value: Any) -> Any:
         case "pyarrow":
             return value.as_py() if hasattr(value, "as_py") else value.to_pylist()
     return value
+
+
+def bound_value(value: Any) -> Any:
+    """A parameter as a value of the type that it was bound with (type_of_value)."""
+    convert = _CONVERSIONS.get(value.__class__)
+    return value if convert is None else convert(value)
+
+
+def is_wide(value: Any) -> bool:
+    """Whether it is a whole number over 64 bits: it was bound as a numeric."""
+    return type(value) is int and not -1 << 63 <= value < 1 << 63
+
+
+def _items(items: Sequence[Any]) -> list[Any]:
+    classes = set(map(type, items))
+    if classes == {str} or (classes == {int} and not is_wide(min(items)) and not is_wide(max(items))):
+        return list(items)                                   # long lists of identifiers
+    return [bound_value(item) for item in items]
+
+
+_CONVERSIONS: dict[type, Callable[[Any], Any]] = {
+    int: lambda value: Decimal(value) if is_wide(value) else value,
+    datetime.timedelta: lambda value: Interval(0, value.days, value.seconds * 1_000_000 + value.microseconds),
+    bytearray: bytes, memoryview: bytes,
+    list: _items, tuple: _items}
 
 
 def foreign(value: Any) -> str:

@@ -1,0 +1,50 @@
+"""The rows of one INSERT, UPDATE or DELETE, written in one call. row_changes.pyx describes the rows."""
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, TypeAlias
+
+from phantomdb.core._ext.rows.row_expressions import RowExpression
+from phantomdb.core._ext.rows.row_writer import RowWriter
+from phantomdb.core._ext.rows.write_rules import Operation
+from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core.catalog.sequences import SequenceStore
+from phantomdb.core.tables.rows import RowTransaction
+
+_Row: TypeAlias = tuple[Any, ...]
+_Finish: TypeAlias = Callable[[RowWriter], None]
+
+class RowChange:
+    """Any thread may run one. `finish` is called if the writer leaves work unfinished; `returned`: the positions of the
+    stored columns that the expressions of `returning` read."""
+
+    @property
+    def operation(self) -> Operation: ...
+    @property
+    def takes_numbers(self) -> bool: ...
+    def run(self, core: TransactionCore, rows: RowTransaction | None, source: Iterable[_Row], tail: _Row = (),
+            view_checks: tuple[tuple[str, Callable[[Sequence[Any]], object]], ...] = ()) -> int | list[_Row]:
+        """The number of changed rows, or the rows of RETURNING. Errors as of RowWriter."""
+    def attempt(self, core: TransactionCore, rows: RowTransaction | None, source: list[_Row], tail: Sequence[Any],
+                is_raw: bool = False) -> int | list[_Row]:
+        """run() for a caller that repeats the statement after an error: it gives back the values of sequences then.
+        `is_raw`: the values of an insert are not converted yet; raises TypeError if one needs that."""
+
+class OnConflict:
+    """What an insert does if a key of the index is taken. `index`: the table's own id stands for the primary key, None
+    for any. Without `operation` it does nothing. `reads`: the positions of the existing row that the expressions
+    read."""
+
+    def __init__(self, index: int | None, operation: Operation | None = None, values: Iterable[RowExpression] = (),
+                 condition: RowExpression | None = None, reads: Iterable[int] = ()) -> None: ...
+
+class RowInsert(RowChange):
+    def __init__(self, operation: Operation, numbers: SequenceStore, finish: _Finish,
+                 returning: tuple[RowExpression, ...] | None = None, returned: tuple[int, ...] = (),
+                 conflict: OnConflict | None = None) -> None: ...
+
+class RowUpdate(RowChange):
+    def __init__(self, operation: Operation, numbers: SequenceStore, finish: _Finish,
+                 returning: tuple[RowExpression, ...] | None = None, returned: tuple[int, ...] = ()) -> None: ...
+
+class RowDelete(RowChange):
+    def __init__(self, operation: Operation, numbers: SequenceStore, finish: _Finish,
+                 returning: tuple[RowExpression, ...] | None = None, returned: tuple[int, ...] = ()) -> None: ...

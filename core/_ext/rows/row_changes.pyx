@@ -1,0 +1,252 @@
+"""The rows of one INSERT, UPDATE or DELETE, written in one call (core/query/changes/programs.py).
+
+A source row is a tuple that begins with the values for the operation's columns. For an update or delete the row key
+follows, and then the record or None. ON CONFLICT and RETURNING are expressions over rows put side by side:
+
+    ON CONFLICT    existing row | proposed row | tail
+    RETURNING      stored row | source row | 1 if ON CONFLICT has updated it, else 0 | tail
+
+`tail` has what is the same for all rows of a run, such as the parameters.
+"""
+cimport cython
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from cpython.tuple cimport PyTuple_GET_SIZE
+from libc.stdint cimport int64_t, uint32_t
+from libc.stddef cimport size_t
+
+from ..storage.status cimport raise_status
+from ..storage.transaction cimport TransactionCore
+from ..storage.write_set cimport write_set_mark
+from ..values.scalars cimport Buffer, buffer_free, buffer_init
+from .row_expressions cimport RowExpression
+from .row_format cimport RowValues, delete_sorted
+from .row_writer cimport ANY_ARBITER, NO_ARBITER, RowWriter, Work
+from .write_rules cimport IndexRule, Operation
+
+cdef enum:
+    MIN_SORTED_DELETES = 100
+
+
+cdef inline tuple values_of(tuple expressions, list row):
+    cdef RowExpression expression
+    return tuple([expression.value(row) for expression in expressions])
+
+
+cdef class RowChange:
+    """Base of the three. Any thread may run one."""
+
+    cdef readonly Operation operation
+    cdef tuple operations            # whose triggers FOR EACH STATEMENT run even if no row changes
+    cdef object numbers
+    cdef object finish
+    cdef tuple returning             # expressions, or None
+    cdef tuple returned              # positions of the stored columns that they read
+    cdef readonly bint takes_numbers
+
+    cdef int prepare(self, tuple operations, object numbers, object finish, tuple returning, tuple returned) except -1:
+        cdef Operation operation
+        self.operation, self.numbers, self.finish = operations[len(operations) - 1], numbers, finish
+        self.operations = tuple([operation for operation in operations if operation.after_statement])
+        self.returning, self.returned = returning, returned
+        self.takes_numbers = any(self.operation.rules.sequences)
+        return 0
+
+    def run(self, TransactionCore core not None, rows, source, tuple tail=(), tuple view_checks=()):
+        cdef RowWriter writer = RowWriter.__new__(RowWriter)
+        writer.start(self.operation.rules, core, rows, self.numbers)
+        writer.view_checks = view_checks
+        return self.run_with(writer, source, tail, False)
+
+    def attempt(self, TransactionCore core not None, rows, list source not None, tail, bint is_raw=False):
+        cdef RowWriter writer = RowWriter.__new__(RowWriter)
+        writer.start(self.operation.rules, core, rows, self.numbers)
+        if not self.takes_numbers:
+            return self.run_with(writer, source, tail, is_raw)
+        writer.taken = []
+        try:
+            return self.run_with(writer, source, tail, is_raw)
+        except BaseException:
+            for sequence, value in reversed(writer.taken):
+                self.numbers.take_back(sequence, value)
+            raise
+
+    cdef object run_with(self, RowWriter writer, object source, object tail, bint is_raw):
+        cdef list results = None if self.returning is None else []
+        cdef size_t count
+        cdef Work work
+        for operation in self.operations:
+            writer.later().operations[operation] = None
+        try:
+            writer.begin(&work, type(source) is not list or len(<list> source) > 1)
+            count = self.write(writer, source, tail, is_raw, results, &work)
+        finally:
+            writer.end(&work)
+        if writer.unfinished is not None:
+            self.finish(writer)
+        return count if results is None else results
+
+    cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
+                          Work *work) except -1:
+        """Returns the number of changed rows, and appends those of RETURNING to `results`."""
+        raise NotImplementedError
+
+    cdef int give(self, RowWriter writer, const RowValues *stored, tuple row, int is_updated, object tail,
+                  list results) except -1:
+        cdef list whole = writer.format.decode(stored, self.returned)
+        whole += row
+        whole.append(is_updated)
+        whole += tail
+        results.append(values_of(self.returning, whole))
+        return 0
+
+
+@cython.final
+cdef class OnConflict:
+    """What an insert does if a unique key is taken."""
+
+    cdef int64_t arbiter
+    cdef Operation operation         # None: nothing
+    cdef tuple values
+    cdef RowExpression condition
+    cdef tuple reads                 # positions of the existing row that the expressions read
+
+    def __init__(self, index, Operation operation=None, values=(), RowExpression condition=None, reads=()):
+        self.arbiter = ANY_ARBITER if index is None else index
+        self.operation, self.values, self.condition, self.reads = operation, tuple(values), condition, tuple(reads)
+
+
+@cython.final
+cdef class RowInsert(RowChange):
+    """Adds rows."""
+
+    cdef OnConflict conflict
+
+    def __init__(self, Operation operation not None, numbers, finish, tuple returning=None, tuple returned=(),
+                 OnConflict conflict=None):
+        self.conflict = conflict
+        self.prepare((operation,) if conflict is None or conflict.operation is None else
+                     (conflict.operation, operation), numbers, finish, returning, returned)
+
+    cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
+                          Work *work) except -1:
+        cdef int64_t arbiter = NO_ARBITER if self.conflict is None else self.conflict.arbiter
+        cdef bint updates = self.conflict is not None and self.conflict.operation is not None
+        cdef set touched = set() if updates and writer.free_keys is not None else None
+        cdef int64_t next_id = 0, id_count = 0
+        cdef Py_ssize_t count = 0
+        cdef object row_id = None
+        cdef bytes other
+        cdef tuple values
+        for values in source:
+            row = writer.new_row(self.operation, values, is_raw, work)
+            if row is None:
+                continue
+            if writer.format.has_hidden_key:
+                if id_count == 0:                           # of rows that come one by one: more each time
+                    id_count = len(<list> source) if type(source) is list else count + 1
+                    next_id = self.numbers.next_row_ids(writer.rules.number, id_count).start
+                row_id, next_id, id_count = next_id, next_id + 1, id_count - 1
+            other = writer.add_row(self.operation, row_id, arbiter, work)
+            if other is not None:
+                if touched is not None and other in touched:
+                    raise writer.rules.changed_twice()
+                if not updates or not self.update(writer, other, row, tail, work):
+                    continue
+            if touched is not None:
+                touched.add(writer.row_key(work))
+            count += 1
+            if results is not None:
+                self.give(writer, &work.now, values, other is not None, tail, results)
+        return count
+
+    cdef bint update(self, RowWriter writer, bytes row_key, object proposed, object tail, Work *work) except -1:
+        cdef OnConflict conflict = self.conflict
+        cdef list whole
+        if not writer.read_row(row_key, None, work):
+            raise writer.rules.missing_row()
+        whole = writer.format.decode(&work.before, conflict.reads)
+        whole += proposed[:writer.format.count]
+        whole += tail
+        if conflict.condition is not None and conflict.condition.value(whole) is not True:
+            return False
+        return writer.update_row(conflict.operation, row_key, values_of(conflict.values, whole), False, work)
+
+
+cdef inline int require_stored(tuple row, uint32_t width) except -1:
+    if PyTuple_GET_SIZE(row) < width + 2 or row[width] is None:
+        raise ValueError(f"{len(row)} values for {width} changes, a row key and a record")
+    return 0
+
+
+@cython.final
+cdef class RowUpdate(RowChange):
+    """Changes stored rows."""
+
+    def __init__(self, Operation operation not None, numbers, finish, tuple returning=None, tuple returned=()):
+        self.prepare((operation,), numbers, finish, returning, returned)
+
+    cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
+                          Work *work) except -1:
+        cdef uint32_t width = self.operation.width
+        cdef Py_ssize_t count = 0
+        cdef tuple row
+        for row in source:
+            require_stored(row, width)
+            if writer.read_row(row[width], row[width + 1], work) and writer.update_row(
+                    self.operation, row[width], row, True, work):
+                count += 1
+                if results is not None:
+                    self.give(writer, &work.now, row, 0, tail, results)
+        return count
+
+
+@cython.final
+cdef class RowDelete(RowChange):
+    """Removes stored rows."""
+
+    def __init__(self, Operation operation not None, numbers, finish, tuple returning=None, tuple returned=()):
+        self.prepare((operation,), numbers, finish, returning, returned)
+
+    cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
+                          Work *work) except -1:
+        cdef tuple indexes = self.operation.indexes, row
+        cdef Py_ssize_t count = 0
+        cdef IndexRule index
+        # triggers and the functions in RETURNING must find the indexes in step with the rows
+        if type(source) is list and len(<list> source) >= MIN_SORTED_DELETES and results is None and not (
+                self.operation.before):
+            indexes = tuple([index for index in indexes if not self.delete_entries(writer, index, source, work)])
+        for row in source:
+            require_stored(row, 0)
+            if writer.delete_row(self.operation, row[0], row[1], indexes, results is not None, work):
+                count += 1
+                if results is not None:
+                    self.give(writer, &work.before, row, 0, tail, results)
+        return count
+
+    cdef bint delete_entries(self, RowWriter writer, IndexRule index, list rows, Work *work) except -1:
+        """Deletes the entries of all rows from a plain index in key order, which is faster for the store. False: the
+        index is not plain."""
+        cdef Buffer keys, entries
+        cdef bytes row_key
+        cdef tuple row
+        cdef int status
+        if index.columns is None or index.predicate is not None or index.owns_by_value:
+            return False
+        buffer_init(&keys, NULL, 0)
+        buffer_init(&entries, NULL, 0)
+        try:
+            for row in rows:
+                require_stored(row, 0)
+                row_key = row[0]
+                if writer.read_row(row_key, row[1], work):
+                    status = index.columns.append_entry(&work.before, PyBytes_AS_STRING(row_key),
+                                                        PyBytes_GET_SIZE(row_key), &keys, &entries)
+                    if status < 0:
+                        raise_status(status)
+            delete_sorted(writer.core, &keys, &entries)
+            work.mark = write_set_mark(writer.core.writes)
+            return True
+        finally:
+            buffer_free(&keys)
+            buffer_free(&entries)

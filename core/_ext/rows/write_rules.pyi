@@ -1,0 +1,83 @@
+"""The rules by which the row writer changes a table. core/tables/rules.py makes them, and has the subclasses whose
+methods the writer calls."""
+from collections.abc import Container, Iterable, Sequence
+from typing import Self
+
+from phantomdb.core._ext.rows.document_index import DocumentIndex
+from phantomdb.core._ext.rows.row_expressions import RowExpression
+from phantomdb.core._ext.rows.row_format import ColumnIndex, RowFormat
+from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core.catalog.objects import Sequence as SequenceObject
+from phantomdb.core.tables.constraints import Reference
+from phantomdb.core.tables.index_layout import IndexLayout
+from phantomdb.core.tables.layout import TableLayout
+from phantomdb.core.tables.row_triggers import BlockTrigger, Event
+from phantomdb.core.tables.rules import TableRules
+
+class RowRules:
+    """The columns and the primary key of one definition of a table. `columns`: (class, limit, is_nullable) says what
+    each accepts without a conversion: values of exactly this class (None: no value). `limit` is the largest int or the
+    maximum length of a str (None: no limit). `default_mark` stands for a column's default among values."""
+
+    def __init__(self, layout: TableLayout, columns: Iterable[tuple[type | None, int | None, bool]],
+                 default_mark: object, sequences: Iterable[SequenceObject | None]) -> None: ...
+    @property
+    def number(self) -> int: ...
+
+class IndexRule:
+    """How the entries of one index are made."""
+
+    def __init__(self, layout: IndexLayout, document: DocumentIndex | None) -> None: ...
+    @property
+    def layout(self) -> IndexLayout: ...
+    @property
+    def number(self) -> int: ...
+
+class ReferenceRule:
+    """One foreign key. `of_child` makes the key of a child's parent, `of_parent` the prefix of the keys or entries of a
+    parent's children."""
+
+    def __init__(self, child_format: RowFormat, child_positions: Iterable[int], parent_positions: Iterable[int],
+                 of_child: ColumnIndex | None, of_parent: ColumnIndex | None, *, is_deferrable: bool,
+                 parents_expire: bool) -> None: ...
+    @property
+    def child_positions(self) -> tuple[int, ...]: ...
+    @property
+    def parent_positions(self) -> tuple[int, ...]: ...
+    @property
+    def is_deferrable(self) -> bool: ...
+    def scan_children(self, core: TransactionCore, start: bytes, stop: bytes, parent_keys: Container[bytes]
+                      ) -> list[tuple[bytes, bytes]]:
+        """(key of the parent, row key) of the rows with start <= key < stop whose parent is among `parent_keys`."""
+
+class Operation:
+    """One kind of change of a table, with the rules that it concerns. `positions`: of the given values; `writes`: those
+    that may get new values; `reads`: those that its triggers, generated columns and checks read (None: all)."""
+
+    def __new__(cls, rules: TableRules, event: Event, positions: Iterable[int], *, writes: Iterable[int],
+                reads: Iterable[int] | None, before: Iterable[BlockTrigger],
+                generated: Iterable[tuple[int, RowExpression]], checks: Iterable[tuple[str, RowExpression]],
+                indexes: Iterable[IndexRule], parents: Iterable[Reference], children: Iterable[Reference],
+                after_row: Iterable[BlockTrigger], after_statement: Iterable[tuple[BlockTrigger, Event]]) -> Self: ...
+    @property
+    def rules(self) -> TableRules: ...
+    @property
+    def event(self) -> Event: ...
+    @property
+    def positions(self) -> tuple[int, ...]: ...
+    @property
+    def before(self) -> Sequence[BlockTrigger]: ...
+    @property
+    def generated(self) -> Sequence[tuple[int, RowExpression]]: ...
+    @property
+    def checks(self) -> Sequence[tuple[str, RowExpression]]: ...
+    @property
+    def indexes(self) -> Sequence[IndexRule]: ...
+    @property
+    def parents(self) -> Sequence[Reference]: ...
+    @property
+    def children(self) -> Sequence[Reference]: ...
+    @property
+    def after_row(self) -> Sequence[BlockTrigger]: ...
+    @property
+    def after_statement(self) -> Sequence[tuple[BlockTrigger, Event]]: ...

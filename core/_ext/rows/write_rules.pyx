@@ -1,0 +1,206 @@
+"""The rules by which the row writer changes a table: its columns, indexes and foreign keys, and which of them one kind
+of change concerns. core/tables/rules.py makes them.
+
+Each rule works on the bytes of values where it can. Where it cannot, it decodes the columns that it reads and calls
+Python for that one result, so a statement pays for the features that it uses and no others.
+"""
+cimport cython
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from cpython.object cimport PyObject
+from libc.stdint cimport uint8_t, uint32_t
+from libc.stddef cimport size_t
+from libc.stdlib cimport calloc, free
+
+from ..storage.keys cimport PREFIX_BYTES
+from ..storage.scan cimport Row
+from ..storage.status cimport raise_status
+from ..storage.transaction cimport TransactionCore, TransactionKeySpace
+from ..values.record cimport ValueBytes
+from ..values.scalars cimport Buffer, VALUE_INT, buffer_append, buffer_byte, buffer_free, buffer_init
+from .document_index cimport DocumentIndex, Entries, gather_entries
+from .row_expressions cimport RowExpression
+from .row_format cimport ColumnIndex, RowFormat, RowValues, position_array, row_values_free, row_values_init
+from .row_reader cimport ROWS_PREFIX, _Rows
+
+cdef enum:
+    KEY_STACK_BYTES = 256
+
+
+cdef inline int checked(int status) except -1:
+    return raise_status(status) if status < 0 else status
+
+
+cdef class RowRules:
+    """The columns and the primary key of one definition of a table."""
+
+    def __init__(self, layout, columns, default_mark, sequences):
+        cdef RowFormat row_format = <RowFormat?> layout.format
+        cdef list rules = list(columns)
+        cdef uint32_t i
+        self.number, self.format, self.key_positions = layout.table.id, row_format, layout.key_positions
+        self.default_mark, self.defaults, self.sequences = default_mark, layout.defaults, tuple(sequences)
+        self.row_key_of = None if layout.keys.is_plain else layout.row_key
+        self.has_equal_keys = layout.keys.first_interval is not None
+        self.expires, self.collection = layout.expiry is not None, layout.collection
+        if self.columns != NULL or not len(rules) == len(self.defaults) == len(self.sequences) == row_format.count:
+            raise ValueError(f"{len(rules)} rules for a row of {row_format.count}")
+        self.columns = <ColumnRule *> calloc(len(rules) + 1, sizeof(ColumnRule))
+        if self.columns == NULL:
+            raise MemoryError()
+        self.value_classes = [rule[0] for rule in rules]
+        for i, (value_class, limit, is_nullable) in enumerate(rules):
+            self.columns[i].value_class = NULL if value_class is None else <PyObject *> value_class
+            self.columns[i].is_nullable = is_nullable
+            self.columns[i].limit = -1 if limit is None else limit
+        self.has_number_key = not row_format.has_hidden_key and row_format.keys.count == 1 and (
+            row_format.keys.column_array[0].kind == VALUE_INT and row_format.keys.column_array[0].mask == 0)
+
+    def __dealloc__(self):
+        free(self.columns)
+
+
+cdef inline int end_entry(Entries *out, bint is_unique) except -1:
+    cdef size_t end = out.bytes.size << 1 | is_unique
+    return checked(buffer_append(&out.ends, <const char *> &end, sizeof(size_t)))
+
+
+@cython.final
+cdef class IndexRule:
+    """How the entries of one index are made."""
+
+    def __init__(self, layout, DocumentIndex document):
+        self.layout, self.number, self.inputs = layout, layout.index.id, tuple(sorted(layout.inputs))
+        self.columns, self.predicate, self.entries = layout.columns, layout.predicate, layout.entries
+        self.documents = None if document is None else [document]
+        self.is_unique, self.owns_by_value = layout.index.is_unique, layout.owns_by_value
+        self.has_equal_keys = layout.keys.first_interval is not None
+
+    cdef int gather(self, RowFormat row_format, const RowValues *values, const char *row_key, size_t row_key_size,
+                    Entries *out) except -1:
+        cdef size_t bytes_size = out.bytes.size, ends_size = out.ends.size
+        cdef const ValueBytes *fields
+        cdef bytes key, value
+        if self.columns is not None:
+            if self.predicate is not None and self.predicate.value(row_format.decode(values, self.inputs)) is not True:
+                return 0
+            return end_entry(out, checked(self.columns.put_entry(values, row_key, row_key_size, &out.bytes)))
+        if self.documents is not None:
+            fields = &values.items[row_format.record_positions[0]]
+            if fields.data == NULL:
+                raise ValueError("a document has no fields")
+            if gather_entries(self.documents, row_format.keys.column_array, fields.data, fields.size, row_key,
+                              row_key_size, out):
+                return 0
+            out.bytes.size, out.ends.size = bytes_size, ends_size
+        for key, value in (<dict?> self.entries(row_format.decode(values, self.inputs),
+                                                PyBytes_FromStringAndSize(row_key, row_key_size))).items():
+            checked(buffer_byte(&out.bytes, ROWS_PREFIX))
+            checked(buffer_append(&out.bytes, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key)))
+            end_entry(out, PyBytes_GET_SIZE(value) != 0)
+        return 0
+
+
+cdef class ReferenceRule:
+    """One foreign key, from both sides. Its subclass has parent_key(), parent_exists() and the records of what
+    remains to be checked."""
+
+    def __init__(self, RowFormat child_format not None, child_positions, parent_positions, ColumnIndex of_child,
+                 ColumnIndex of_parent, *, bint is_deferrable, bint parents_expire):
+        self.child_format, self.of_child, self.of_parent = child_format, of_child, of_parent
+        self.child_positions, self.parent_positions = tuple(child_positions), tuple(parent_positions)
+        self.is_deferrable, self.parents_expire = is_deferrable, parents_expire
+
+    cdef int put_parent_key(self, const RowValues *child, Buffer *out) except -1:
+        cdef bytes key
+        if self.of_child is not None:
+            return 0 if self.of_child.has_null(child) else checked(self.of_child.put_entry(child, NULL, 0, out))
+        key = self.parent_key(self.child_format.decode(child, self.child_positions))
+        if not key:
+            return 0 if key is None else 2
+        checked(buffer_byte(out, ROWS_PREFIX))
+        checked(buffer_append(out, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key)))
+        return 1
+
+    cdef bint may_have_children(self, TransactionCore core, const RowValues *parent) except -1:
+        """False: the row has no children, and the commit validates that."""
+        cdef char storage[KEY_STACK_BYTES]
+        cdef _Rows rows
+        cdef Buffer key
+        cdef bytes start, stop
+        if self.of_parent is None:
+            return True
+        if self.of_parent.has_null(parent):
+            return False
+        buffer_init(&key, storage, KEY_STACK_BYTES)
+        try:
+            checked(self.of_parent.put_entry(parent, NULL, 0, &key))
+            start = PyBytes_FromStringAndSize(key.data + PREFIX_BYTES, key.size - PREFIX_BYTES)
+            while <uint8_t> key.data[key.size - 1] == 0xFF:  # ends at the id, which is never all ones
+                key.size -= 1
+            key.data[key.size - 1] += 1
+            stop = PyBytes_FromStringAndSize(key.data + PREFIX_BYTES, key.size - PREFIX_BYTES)
+        finally:
+            buffer_free(&key)
+        rows = _Rows.__new__(_Rows)
+        rows.begin(core.engine, core, core.snapshot_ts, start, stop, 1, False)
+        if rows.next() != NULL:
+            return True
+        rows.end()
+        if not core.tracks_reads:
+            TransactionKeySpace(core, ROWS_PREFIX).cover(start, stop, True)
+        return False
+
+    def scan_children(self, TransactionCore core not None, bytes start not None, bytes stop not None, parent_keys):
+        cdef char storage[KEY_STACK_BYTES]
+        cdef RowFormat row_format = self.child_format
+        cdef size_t skipped = row_format.start_size - PREFIX_BYTES
+        cdef _Rows rows = _Rows.__new__(_Rows)
+        cdef list children = []
+        cdef bint with_key = self.of_child is None or self.of_child.has_any(
+            row_format.key_positions, 0 if row_format.has_hidden_key else row_format.keys.count)
+        cdef const char *row_key
+        cdef RowValues values
+        cdef Buffer key
+        cdef Row *row
+        core.require_open()
+        row_values_init(&values, row_format.count)
+        buffer_init(&key, storage, KEY_STACK_BYTES)
+        try:
+            rows.begin(core.engine, core, core.snapshot_ts, start, stop, None, False)
+            while (row := rows.next()) != NULL:
+                row_key, key.size = rows.scan.buffer + row.key_offset + skipped, 0
+                checked(row_format.read(row_key, row.key_size - skipped, rows.scan.buffer + row.value_offset,
+                                        row.value_size, with_key, &values))
+                if self.put_parent_key(&values, &key) == 1:
+                    parent_key = PyBytes_FromStringAndSize(key.data + PREFIX_BYTES, key.size - PREFIX_BYTES)
+                    if parent_key in parent_keys:
+                        children.append((parent_key, PyBytes_FromStringAndSize(row_key, row.key_size - skipped)))
+            rows.end()
+            return children
+        finally:
+            row_values_free(&values)
+            buffer_free(&key)
+
+
+@cython.final
+cdef class Operation:
+    """One kind of change of a table, with the rules that it concerns."""
+
+    def __cinit__(self, RowRules rules not None, str event not None, positions, *, writes, reads, before, generated,
+                  checks, indexes, parents, children, after_row, after_statement):
+        cdef RowFormat row_format = rules.format
+        cdef uint32_t i
+        self.rules, self.event, self.positions, self.writes = rules, event, tuple(positions), tuple(writes)
+        self.reads = None if reads is None else tuple(reads)
+        self.width = len(self.positions)
+        self.position_array = position_array(self.positions, self.width, row_format.count)
+        self.is_whole = self.positions == tuple(range(row_format.count))
+        self.before, self.generated, self.checks = tuple(before), tuple(generated), tuple(checks)
+        self.indexes, self.parents, self.children = tuple(indexes), tuple(parents), tuple(children)
+        self.after_row, self.after_statement = tuple(after_row), tuple(after_statement)
+        self.has_steps = bool(self.before or self.generated or self.checks) or rules.collection is not None
+        for i in range(0 if row_format.has_hidden_key else row_format.keys.count):
+            self.sets_key = self.sets_key or row_format.key_positions[i] in self.writes
+
+    def __dealloc__(self):
+        free(self.position_array)

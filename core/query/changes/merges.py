@@ -1,0 +1,56 @@
+"""MERGE: the first clause that applies to a row of the source says what the row writer does with it."""
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from phantomdb.core._ext.rows.row_expressions import RowExpression, computed_rows
+from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
+from phantomdb.core.query.errors import CardinalityViolation
+from phantomdb.core.tables.statement import finish
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.write_rules import Operation
+    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.core.tables.rules import TableRules
+
+
+class Clause(NamedTuple):
+    is_matched: bool
+    condition: RowExpression | None
+    operation: Operation | None          # None: DO NOTHING
+    values: tuple[RowExpression, ...]
+
+
+class RowMerge:
+    """Source rows begin with the row key of their match, or None. Expressions read them, followed by the tail."""
+
+    def __init__(self, rules: TableRules, clauses: Sequence[Clause]) -> None:
+        self._rules, self._clauses = rules, clauses
+
+    def run(self, core: TransactionCore, rows: RowTransaction, source: Iterable[tuple[Any, ...]],
+            tail: tuple[Any, ...], _view_checks: object) -> int:
+        """Returns the number of changed rows."""
+        unfinished = Unfinished()
+        unfinished.operations.update((clause.operation, None) for clause in self._clauses if clause.operation)
+        writer = RowWriter(self._rules, core, rows, rows.sequences, unfinished)
+        touched, count = set[bytes](), 0
+        for row in source:
+            row_key, whole = row[0], (*row, *tail)
+            clause = next((clause for clause in self._clauses if clause.is_matched is (row_key is not None) and (
+                clause.condition is None or clause.condition(whole) is True)), None)
+            if clause is None or (operation := clause.operation) is None:
+                continue
+            if row_key in touched:
+                raise CardinalityViolation("MERGE command cannot affect row a second time",
+                                           table=self._rules.table.name)
+            values, = computed_rows((whole,), clause.values)
+            if row_key is None:
+                count += writer.insert_one(operation, values) is not None
+            elif writer.delete_one(operation, row_key) if operation.event == "DELETE" else writer.update_one(
+                    operation, row_key, values, ()):
+                touched.add(row_key)
+                count += 1
+        finish(writer)
+        return count

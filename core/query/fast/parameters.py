@@ -1,0 +1,109 @@
+"""Tests whether the parameters of a run have the types with which a fast statement was bound.
+
+Most values tell their type by their class, with the size of an integer and the zone of a moment. A list tells it by its
+items, and a dict or a timedelta needs a check or a conversion: these call Python, for that value alone.
+"""
+from __future__ import annotations
+
+import datetime
+from collections import Counter
+from collections.abc import Callable
+
+from phantomdb.core._ext.rows.row_expressions import ParameterTypes
+from phantomdb.core._ext.values.document import encode
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.query import plan
+from phantomdb.core.query.builder import type_of_value
+from phantomdb.core.query.planning.facts import PARAMETER, facts
+from phantomdb.core.query.planning.rewrite import walk
+from phantomdb.core.query.values.parameters import bound_value, own_value
+from phantomdb.core.values import BIGINT, INT, TEXT, Kind, Type, array, class_of
+
+Taker = Callable[[object], object]       # a parameter -> its value in the plan; None: it has another type
+Rule = tuple[type | None, bool, int, bool | None, Taker | None]              # see ParameterTypes
+
+_TOLD_BY_CLASS = frozenset({Kind.NULL, Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.TEXT, Kind.BYTES, Kind.DATE,
+                            Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.UUID})
+# These operators work alike on NULL and integers of any size.
+_COMPARISONS = frozenset({"=", "<>", "<", "<=", ">", ">="})
+_CONVERTED = frozenset({list, tuple, dict, datetime.timedelta, bytearray, memoryview})
+
+
+def fitting(tree: plan.Node | tuple[tuple[plan.Part, ...], ...]) -> ParameterTypes | None:
+    """The test for the parameters of a query, or of the parts of a change. None: one has a type that no value
+    tells."""
+    if isinstance(tree, plan.Node) and not facts(tree).traits & PARAMETER:
+        return ParameterTypes(())
+    types: dict[int, Type] = {}
+    uses = Counter[int]()
+    # where a parameter may be NULL, an integer of another size or an empty list without changing the plan
+    free = Counter(cell.index for row in tree for cell in row if isinstance(cell, plan.Parameter)) if isinstance(
+        tree, tuple) else Counter[int]()
+    for part in walk(tree):
+        if isinstance(part, plan.Parameter):
+            types[part.index] = part.type
+            uses[part.index] += 1
+        else:
+            free.update(item.index for item in _free_places(part) if isinstance(item, plan.Parameter))
+    if any(type_.kind not in (*_TOLD_BY_CLASS, Kind.JSON, Kind.ARRAY) for type_ in types.values()):
+        return None
+    return ParameterTypes([_rule(types[index], uses[index] == free[index]) if index in types else
+                           (None, True, 0, None, None) for index in range(max(types, default=-1) + 1)])
+
+
+def _free_places(part: object) -> list[plan.Expression]:
+    match part:
+        case plan.Project():
+            return [item.expression for item in part.items]
+        case plan.Cast():
+            return [part.argument]
+        case plan.Call(name=name) if name in _COMPARISONS:
+            return list(part.arguments)
+    return []
+
+
+def _rule(type_: Type, is_free: bool) -> Rule:
+    if type_.kind not in _TOLD_BY_CLASS:
+        return _Nothing, is_free, 0, None, _taker(type_, is_free)
+    has_zone = None if type_.kind not in (Kind.TIMESTAMP, Kind.TIMESTAMPTZ) else type_.kind is Kind.TIMESTAMPTZ
+    return (class_of(type_.kind) or type(None), is_free, 32 if type_.bits == 32 else 64, has_zone,
+            _taker(type_, is_free) if type_.kind in (Kind.INTERVAL, Kind.BYTES) else None)
+
+
+class _Nothing:
+    """The class of no parameter."""
+
+
+def _taker(type_: Type, is_free: bool) -> Taker:
+    def take(value: object) -> object:
+        if value.__class__ not in _CONVERTED:
+            return None
+        try:
+            value = own_value(value)
+            return bound_value(value) if type_of_value(value) == type_ else None
+        except (PhantomError, ValueError, OverflowError, RecursionError):    # the general path words the error
+            return None
+
+    def take_document(value: object) -> object:
+        if not isinstance(value, dict) or value.__class__ is not dict:
+            return take(value)
+        try:
+            encode(value)
+        except (PhantomError, TypeError, ValueError, OverflowError):
+            return None
+        return value
+
+    def take_list(value: object) -> object:
+        if not isinstance(value, list):
+            return take(value)
+        classes = set(map(type, value))
+        if classes == {int} and min(value) >= -1 << 31 and max(value) < 1 << 31:
+            return value if type_ == _INTEGERS or (is_free and type_ == _BIG_INTEGERS) else None
+        if (classes == {str} and type_ == _TEXTS) or (is_free and not value):
+            return value
+        return take(value)
+
+    return {Kind.JSON: take_document, Kind.ARRAY: take_list}.get(type_.kind, take)
+
+
+_INTEGERS, _BIG_INTEGERS, _TEXTS = array(INT), array(BIGINT), array(TEXT)

@@ -1,0 +1,195 @@
+"""The rules by which the row writer (core/_ext/rows/row_writer.pyx) changes one table.
+
+    rules.updating(positions)    ->  Operation: the triggers, generated columns, checks, indexes and foreign keys that
+                                     an update of these columns concerns; likewise inserting() and deleting()
+
+The writer calls the other methods for what it cannot do on bytes, and for its errors.
+"""
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
+from phantomdb.core._ext.rows.write_rules import IndexRule, Operation, RowRules
+from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core.bounded import Bounded
+from phantomdb.core.catalog.keys import ROWS_PREFIX
+from phantomdb.core.errors import CorruptionError
+from phantomdb.core.query.errors import CardinalityViolation, NumericValueOutOfRange, TriggeredDataChange
+from phantomdb.core.query.planning.rewrite import columns_of
+from phantomdb.core.tables import violations
+from phantomdb.core.tables.constraints import Reference, SharedKey
+from phantomdb.core.tables.row_triggers import Event
+from phantomdb.core.tables.rows import DEFAULT
+from phantomdb.core.tables.unique_keys import holder
+from phantomdb.core.values import Kind, Type, Value, class_of
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.document_index import DocumentIndex
+    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import StoredExpression
+    from phantomdb.core.tables.index_layout import IndexLayout
+    from phantomdb.core.tables.layout_cache import LayoutCache
+    from phantomdb.core.tables.rows import RowTransaction
+
+CACHED_OPERATIONS = 200              # of one table
+
+
+class TableRules(RowRules):
+    """The rules of one table in one catalog; all threads share them. Without `fires_triggers` they are for the
+    database's own work on rows."""
+
+    def __init__(self, layouts: LayoutCache, catalog: Catalog, table: int, fires_triggers: bool) -> None:
+        self.layouts, self.catalog, self._fires_triggers = layouts, catalog, fires_triggers
+        self.table = catalog.table(table)
+        self.layout = layout = layouts.of(self.table)
+        self.indexes = tuple([IndexRule(index, self._document_index(index)) for index in layout.indexes])
+        self._operations: Bounded[tuple[Event, tuple[int, ...]], Operation] = Bounded(CACHED_OPERATIONS)
+        columns = self.table.columns
+        super().__init__(layout, [(*_taken_values(column.type), position not in layout.not_null)
+                                  for position, column in enumerate(columns)], DEFAULT,
+                         [None if column.sequence is None or column.default is not None else
+                          catalog.sequence(column.sequence) for column in columns])
+
+    def _document_index(self, index: IndexLayout) -> DocumentIndex | None:
+        if not self.table.is_flexible:
+            return None
+        from phantomdb.core.tables.documents import document_index
+        return document_index(index, self.table)
+
+    @cached_property
+    def parents(self) -> list[Reference]:
+        """The table's foreign keys."""
+        return [Reference(self.layout, key, self.layouts.of(self.catalog.table(key.target)))
+                for key in self.table.foreign_keys]
+
+    @cached_property
+    def children(self) -> list[Reference]:
+        """The foreign keys that reference the table."""
+        own = [reference for reference in self.parents if reference.key.target == self.number]
+        return own + [Reference(self.layouts.of(child), key, self.layout)
+                      for child, key in self.catalog.referencing(self.number)]
+
+    def of_table(self, table: int) -> TableRules:
+        """The rules of another table, or of this one, for the actions of foreign keys."""
+        return self if table == self.number else self.layouts.rules(self.catalog, table)
+
+    # ---------------------------------------------------------------- operations
+
+    def inserting(self, positions: tuple[int, ...]) -> Operation:
+        """An insert with values for these columns."""
+        return self._operations.get(("INSERT", positions)) or self._operation("INSERT", positions)
+
+    def updating(self, positions: tuple[int, ...]) -> Operation:
+        return self._operations.get(("UPDATE", positions)) or self._operation("UPDATE", positions)
+
+    def deleting(self) -> Operation:
+        return self._operations.get(("DELETE", ())) or self._operation("DELETE", ())
+
+    def _operation(self, event: Event, positions: tuple[int, ...]) -> Operation:
+        layout, table = self.layout, self.table
+        triggers = [trigger for trigger in layout.triggers if self._fires_triggers and trigger.is_for(event, positions)]
+        before = [trigger for trigger in triggers if not trigger.trigger.is_after]
+        after = [trigger for trigger in triggers if trigger.trigger.is_after]
+        is_whole = event != "UPDATE" or bool(before) or layout.collection is not None
+        writes = set(layout.positions.values() if is_whole else positions)
+        reads: set[int] = set()
+
+        def concerns(expression: StoredExpression | None, position: int | None = None) -> bool:
+            inputs = {layout.positions[number] for number in columns_of(expression and expression.bound)}
+            is_concerned = event != "DELETE" and (is_whole or position in writes or not writes.isdisjoint(inputs))
+            reads.update(inputs if is_concerned else ())
+            return is_concerned
+
+        def changing(inputs: Iterable[int]) -> bool:
+            return is_whole or not writes.isdisjoint(inputs)
+
+        generated = [item for item in layout.generated if concerns(table.columns[item[0]].generated, item[0])]
+        writes.update(position for position, _ in generated)
+        conditions = {check.name: check.condition for check in table.checks}
+        checks = [item for item in layout.checks if concerns(conditions[item[0]])]
+        moves = changing(layout.key_positions)
+        return self._operations.put((event, positions), Operation(
+            self, event, positions, writes=sorted(writes), reads=None if is_whole else sorted(reads), before=before,
+            generated=generated, checks=checks,
+            indexes=[index for index in self.indexes if moves or changing(index.layout.inputs)],
+            parents=[] if event == "DELETE" else [
+                key for key in self.parents if changing(key.child_positions) or (moves and key.is_deferrable)],
+            children=[] if event == "INSERT" else [key for key in self.children if changing(key.parent_positions)],
+            after_row=[trigger for trigger in after if not trigger.trigger.for_statement],
+            after_statement=[(trigger, event) for trigger in after if trigger.trigger.for_statement]))
+
+    # ---------------------------------------------------------------- unique keys
+
+    def holder(self, core: TransactionCore, index: IndexLayout | None, key: bytes) -> bytes | None:
+        """The row key of the row that has a key equal to this one; `index` None: the primary key."""
+        keys = self.layout.keys if index is None else index.keys
+        owner = holder(TransactionKeySpace(core, ROWS_PREFIX), keys, key)
+        if owner is None:
+            return None
+        return owner[0][len(keys.prefix):] if index is None else owner[1]
+
+    def sweep(self, rows: RowTransaction, row_key: bytes, unfinished: Unfinished) -> bool:
+        """Removes a row that holds a key if it has expired; returns whether it had."""
+        if rows.get(self.layout, row_key) is not None:
+            return False
+        rules = self.layouts.rules(self.catalog, self.number, fires_triggers=False)
+        return RowWriter(rules, rows.transaction.core, rows, rows.sequences, unfinished).delete_one(
+            rules.deleting(), row_key)
+
+    def share_key(self, rows: RowTransaction | None, index: IndexLayout, entry: bytes, row: Sequence[Value]) -> None:
+        """Lets a row share a unique key until a deferred check. Raises UniqueViolation if the constraint is not
+        deferred."""
+        if rows is None or not index.index.is_deferrable or not rows.pending.defer(
+                SharedKey(self.number, index.index.id, entry)):
+            keys = index.keys
+            values = next((values for values in index.values(row) if keys.prefix + keys.encode(values) == entry), None)
+            raise violations.duplicate_entry(self.table, index.index, keys.types, values or keys.decode(entry))
+
+    # ---------------------------------------------------------------- errors
+
+    def duplicate_row(self, row: Sequence[Value]) -> Exception:
+        return violations.duplicate_key(self.table, [row[position] for position in self.layout.key_positions])
+
+    def null_value(self, position: int, row: Sequence[Value]) -> Exception:
+        return violations.not_null(self.table, position, row)
+
+    def failed_check(self, name: str, row: Sequence[Value]) -> Exception:
+        return violations.check(self.table, name, row)
+
+    def hidden_by_view(self, view: str, row: Sequence[Value]) -> Exception:
+        return violations.check_option(self.table, view, row)
+
+    def out_of_range(self, position: int) -> Exception:
+        return NumericValueOutOfRange(f"{Type(Kind.INT, self.table.columns[position].type.bits)} out of range")
+
+    def changed_twice(self) -> Exception:
+        return CardinalityViolation("ON CONFLICT DO UPDATE command cannot affect row a second time",
+                                    table=self.table.name)
+
+    def changed_meanwhile(self) -> Exception:
+        return TriggeredDataChange(
+            "the row to be changed was already modified by an operation triggered by the current command; use a "
+            "trigger AFTER the change to pass changes on to other rows", table=self.table.name)
+
+    def missing_row(self) -> Exception:
+        return CorruptionError(f'an index of table "{self.table.name}" leads to a row that is not there')
+
+
+def _taken_values(type_: Type) -> tuple[type | None, int | None]:
+    """(class, limit) of the values that a statement may store in a column of the type without conversion: see
+    RowRules. The codecs refuse what the class cannot tell, such as a missing time zone."""
+    if type_.is_padded or type_.precision is not None or type_.enumeration is not None or type_.form or (
+            type_.kind is Kind.FLOAT and type_.bits != 64):
+        return None, None
+    if type_.kind is Kind.INT:
+        return int, None if type_.bits == 64 else (1 << (type_.bits - 1)) - 1
+    return class_of(type_.kind), type_.length
+
+
+def takes_values(type_: Type) -> bool:
+    """Whether some values can be stored in a column of the type without conversion."""
+    return _taken_values(type_)[0] is not None

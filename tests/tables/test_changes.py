@@ -1,0 +1,154 @@
+"""What the row writer does in particular cases, seen through SQL."""
+from __future__ import annotations
+
+import datetime
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+import phantomdb
+from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.query.errors import (
+    CardinalityViolation, CheckViolation, ForeignKeyViolation, NotNullViolation, NumericValueOutOfRange, QueryError,
+    TriggeredDataChange, UniqueViolation,
+)
+from phantomdb.core.tables.agreement import check_tables
+from phantomdb.core.values import Interval
+from phantomdb.frontends.sql.frontend import SqlSession
+
+
+@pytest.fixture
+def sql() -> Iterator[SqlSession]:
+    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
+        yield SqlSession(db.session())
+        db.session().run(check_tables, writes=False)
+
+
+def rows(sql: SqlSession, text: str, *parameters: Any) -> list[tuple[Any, ...]]:
+    return sql.execute(text, parameters).fetchall()
+
+
+def test_a_key_that_comes_again_after_many_in_order(sql: SqlSession) -> None:
+    sql.execute("CREATE TABLE t (id integer PRIMARY KEY, n integer)")
+    with pytest.raises(UniqueViolation):
+        sql.execute("INSERT INTO t SELECT CASE i WHEN 100 THEN 50 ELSE i END, i FROM generate_series(1, 100) i")
+    with pytest.raises(UniqueViolation):
+        sql.execute_many("INSERT INTO t VALUES (?, 0)", [(number,) for number in (*range(100), 50)])
+    assert sql.execute_many("INSERT INTO t VALUES (?, ?) ON CONFLICT DO NOTHING",
+                            [*((number, 1) for number in range(100)), (50, 2)]) == 100
+    assert rows(sql, "SELECT count(*), max(n) FROM t") == [(100, 1)]
+
+
+def test_errors_name_the_rule_and_show_the_whole_row(sql: SqlSession) -> None:
+    sql.execute("""CREATE TABLE t (id integer PRIMARY KEY, a smallint UNIQUE CHECK (a < 1000), b text NOT NULL);
+                   INSERT INTO t SELECT i, i, 'x' FROM generate_series(1, 100) i""")
+    for text, parameters, error, words, detail in (
+            ("UPDATE t SET a = a * 100", (), CheckViolation, "t_a_check", "(10, 1000, x)"),
+            ("UPDATE t SET a = 5 WHERE id > 50", (), UniqueViolation, "t_a_key", "(a)=(5)"),
+            ("UPDATE t SET id = 5 WHERE id = 6", (), UniqueViolation, "t_pkey", "(id)=(5)"),
+            ("UPDATE t SET b = ? WHERE id = 2", (None,), NotNullViolation, 'column "b"', "(2, 2, null)"),
+            ("UPDATE t SET id = ? WHERE id = 2", (1 << 40,), NumericValueOutOfRange, "integer out of range", ""),
+            ("INSERT INTO t SELECT id, a + 100, b FROM t", (), UniqueViolation, "t_pkey", "(id)=(1)")):
+        with pytest.raises(error, match=words) as raised:
+            sql.execute(text, parameters)
+        assert detail in (raised.value.detail or "")
+    assert sql.execute("UPDATE t SET a = 101 - a, id = 101 - id").row_count == 100       # through equal keys
+    assert rows(sql, "SELECT count(*) FROM t WHERE a = id") == [(100,)]
+
+
+def test_on_conflict_with_one_key_leaves_the_others_errors(sql: SqlSession) -> None:
+    sql.execute("CREATE TABLE t (id integer PRIMARY KEY, name text UNIQUE, n integer)")
+    sql.execute("INSERT INTO t VALUES (1, 'a', 1)")
+    assert rows(sql, "INSERT INTO t VALUES (1, 'a', 5) ON CONFLICT (name) DO UPDATE SET n = t.n + excluded.n + ? "
+                     "RETURNING n, xmax = 0", 10) == [(16, False)]
+    with pytest.raises(UniqueViolation, match="t_pkey"):
+        sql.execute("INSERT INTO t VALUES (1, 'z') ON CONFLICT (name) DO NOTHING")
+    with pytest.raises(UniqueViolation, match="t_name_key"):
+        sql.execute("INSERT INTO t VALUES (2, 'a') ON CONFLICT (id) DO NOTHING")
+    for number in (1, 4):
+        with pytest.raises(CardinalityViolation, match="cannot affect row a second time"):
+            sql.execute("INSERT INTO t (id) VALUES (?), (?) ON CONFLICT (id) DO UPDATE SET n = 0", (number, number))
+
+
+@pytest.mark.parametrize("type_, values", [
+    ("jsonb", [{"a": 1}, {"b": [1, "x"]}, {}, None, [1, 2], [{"a": 1}]]),
+    ("integer[]", [[1, 2], [], [3, None], None, [4]]), ("bigint[]", [[1 << 40], [1], [], [1 << 41, 2]]),
+    ("text[]", [["a"], [], ["b", None], ["c"]]), ("bytea", [b"a", bytearray(b"b")]),
+    ("interval", [datetime.timedelta(1), datetime.timedelta(seconds=3), Interval(1), None])])
+def test_parameters_that_their_class_does_not_describe(sql: SqlSession, type_: str, values: list[Any]) -> None:
+    sql.execute(f"CREATE TABLE t (id integer PRIMARY KEY, a {type_}, b {type_})")
+    for number, value in enumerate(values * 2):
+        sql.execute("INSERT INTO t (id, a) VALUES (?, ?)", (number, value))
+        sql.execute("UPDATE t SET b = ? WHERE id = ?", (value, number))
+        expected = Interval(0, value.days, value.seconds * 10**6) if isinstance(value, datetime.timedelta) else value
+        assert rows(sql, "SELECT a, b FROM t WHERE id = ?", number) == [(expected, expected)]
+    for text, parameters in (("INSERT INTO t (id, a) VALUES (?, ?)", (99, values[0])),
+                             ("UPDATE t SET b = ? WHERE id = ?", (values[0], 0))):
+        fast = sql.known(text, parameters)
+        assert fast is not None and fast.run(sql.session, parameters) is not None
+    for wrong in ({"a": object()}, [object()], *[[1 << 40]] * (type_ == "integer[]")):
+        with pytest.raises(QueryError):
+            sql.execute("UPDATE t SET b = ? WHERE id = ?", (wrong, 0))
+
+
+def test_a_deferred_orphan_is_found_after_its_key_has_changed(sql: SqlSession) -> None:
+    sql.execute("""CREATE TABLE parent (id integer PRIMARY KEY);
+                   CREATE TABLE child (id integer PRIMARY KEY, parent integer REFERENCES parent INITIALLY DEFERRED)""")
+    for text in ("BEGIN", "INSERT INTO child VALUES (1, 5)", "UPDATE child SET id = 2"):
+        sql.execute(text)
+    with pytest.raises(ForeignKeyViolation):
+        sql.execute("COMMIT")
+
+
+def test_keys_of_padded_text(sql: SqlSession) -> None:
+    sql.execute("""CREATE TABLE parent (id char(4) PRIMARY KEY);
+                   CREATE TABLE child (id char(2) PRIMARY KEY, parent char(3) REFERENCES parent ON UPDATE CASCADE);
+                   CREATE INDEX ON child (parent);
+                   INSERT INTO parent VALUES ('a'); INSERT INTO child VALUES ('x', 'a')""")
+    with pytest.raises(UniqueViolation):
+        sql.execute("INSERT INTO parent VALUES ('a ')")
+    assert rows(sql, "UPDATE parent SET id = 'b' RETURNING id") == [("b   ",)]
+    with pytest.raises(ForeignKeyViolation):
+        sql.execute("DELETE FROM parent")
+    assert rows(sql, "DELETE FROM child RETURNING *") == [("x ", "b  ")]
+
+
+def test_update_of_means_the_assigned_columns(sql: SqlSession) -> None:
+    sql.execute("""
+        CREATE TABLE t (id integer PRIMARY KEY, a integer, b integer); CREATE TABLE log (level text);
+        CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$
+            BEGIN INSERT INTO log VALUES (TG_LEVEL); RETURN NULL; END $$;
+        CREATE TRIGGER one AFTER UPDATE OF a ON t FOR EACH ROW EXECUTE FUNCTION f();
+        CREATE TRIGGER whole AFTER UPDATE OF a ON t FOR EACH STATEMENT EXECUTE FUNCTION f();
+        INSERT INTO t VALUES (1, 1, 1); UPDATE t SET b = 2; UPDATE t SET a = a; UPDATE t SET a = 2 WHERE false""")
+    assert rows(sql, "SELECT * FROM log") == [("ROW",), ("STATEMENT",), ("STATEMENT",)]
+
+
+def test_a_trigger_changes_rows_that_the_statement_has_read(sql: SqlSession) -> None:
+    sql.execute("""
+        CREATE TABLE t (id integer PRIMARY KEY, a integer, b integer, other integer); CREATE INDEX ON t (b);
+        INSERT INTO t VALUES (1, 0, 0, 2), (2, 0, 0, NULL), (3, 0, 0, 3);
+        CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$
+            BEGIN UPDATE t SET b = b + 1 WHERE id = OLD.other; RETURN OLD; END $$;
+        CREATE TRIGGER g BEFORE DELETE ON t FOR EACH ROW EXECUTE FUNCTION f()""")
+    with pytest.raises(TriggeredDataChange):
+        sql.execute("DELETE FROM t WHERE id = 3")
+    assert rows(sql, "DELETE FROM t WHERE id < 3 RETURNING id, b") == [(1, 0), (2, 1)]
+
+
+def test_subqueries_see_none_of_the_changes(sql: SqlSession) -> None:
+    sql.execute("CREATE TABLE t (n bigint)")
+    assert rows(sql, "INSERT INTO t VALUES ((SELECT count(*) FROM t)), ((SELECT count(*) + ? FROM t)) "
+                     "RETURNING n, (SELECT count(*) FROM t)", 10) == [(0, 0), (10, 0)]
+
+
+def test_a_refused_insert_takes_one_number(sql: SqlSession) -> None:
+    sql.execute("CREATE SEQUENCE s; CREATE TABLE t (id serial, name text UNIQUE); CREATE TABLE u (id integer DEFAULT "
+                "nextval('s'), name text UNIQUE)")
+    for table in "tu":
+        text = f"INSERT INTO {table} (name) VALUES (?) RETURNING id"
+        assert rows(sql, text, "a") + rows(sql, text, "b") == [(1,), (2,)]
+        with pytest.raises(UniqueViolation):
+            rows(sql, text, "a")
+        assert rows(sql, text, "c") == rows(sql, "SELECT lastval()") == [(4,)]
