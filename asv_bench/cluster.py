@@ -28,7 +28,7 @@ from typing import Any, NamedTuple
 
 import phantomdb
 from phantomdb.client.cluster import ask, nodes_at
-from phantomdb.protocol.link import Link, link_to
+from phantomdb.protocol.link import Link
 from phantomdb.core.errors import PhantomError
 
 KEYS = 100_000
@@ -61,7 +61,7 @@ class Client:
     """One with a request on its way."""
 
     def __init__(self, address: str, name: str, number: int) -> None:
-        self.link: Link = link_to(_host_and_port(address))
+        self.link = Link(_host_and_port(address))
         self._calls, self._client = 0, number
         self.ask("hello", {"version": 1, "key": "", "database": "main", "session": os.urandom(16)})
         self.send = getattr(self, name)

@@ -1,6 +1,6 @@
 """asyncio: shared databases, and subscriptions of an embedded one.
 
-    async with phantomdb.aio.connect("shop") as db:                    # client/awaited.py
+    async with phantomdb.aio.connect("shop") as db:                    # client/awaited/
         await db.sql("SELECT 1")
 
     async for update in phantomdb.aio.each(db.live("SELECT * FROM item WHERE price > ?", (5,))):
@@ -34,10 +34,10 @@ def connect(target: str | os.PathLike[str], *, key: str = "") -> AsyncDatabase:
 async def each(subscription: Subscription[T], readers: Readers | None = None) -> AsyncGenerator[T, None]:
     """Yields a subscription's items as they come, and closes it at the end."""
     if not hasattr(subscription, "_take"):                   # it comes from phantomdb.connect()
-        from phantomdb.client.awaited import each as each_of
-        async for item in each_of(lambda: subscription):
-            yield item
-        return
-    async with aclosing(items(subscription, readers or Readers())) as updates:
+        from phantomdb.client.awaited.streams import each as items_of
+        source: AsyncGenerator[T, None] = items_of(subscription._feed)      # type: ignore[attr-defined]
+    else:
+        source = items(subscription, readers or Readers())
+    async with aclosing(source) as updates:
         async for update in updates:
             yield update

@@ -107,10 +107,11 @@ def connect(database: str | os.PathLike[str] | Database, *, autocommit: bool = F
         return Connection(database, autocommit, level, name, owns_database=False)
     path = os.fspath(database)
     if shared or "://" in path:
+        driver = options.pop("_driver", None)                # of SQLAlchemy's asyncio dialect
         if options:
             raise InterfaceError("options cannot be given for a shared database: its server sets them")
         from phantomdb.client.dbapi import SharedConnection
-        return SharedConnection(path, autocommit, level, name)
+        return SharedConnection(path, autocommit, level, name, driver)
     try:
         opened = Database(path, Options(**options) if options else None)
     except TRANSLATED as error:

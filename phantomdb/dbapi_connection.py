@@ -11,6 +11,7 @@ from typing import IO, TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 from msgspec import Struct
 
 from phantomdb.core.database import Database
+from phantomdb.core.errors import PhantomError
 from phantomdb.core.instead import CONNECTION, lead
 from phantomdb.core.resource import Resource
 from phantomdb.core.values import Type
@@ -288,28 +289,40 @@ class Cursor(Struct, eq=False, weakref=True):      # a Struct is faster to creat
 
     def fetchone(self) -> tuple[Any, ...] | None:
         """The next row; None when there is none."""
-        return self._rows().fetchone()
+        try:
+            return self._rows().fetchone()
+        except PhantomError as error:                        # a large result of a server is fetched as it is read
+            raise translated(error) from error
 
     def fetchmany(self, size: int | None = None) -> list[tuple[Any, ...]]:
         """The next `size` rows (None: `arraysize`), or fewer at the end."""
-        return self._rows().fetchmany(self.arraysize if size is None else size)
+        try:
+            return self._rows().fetchmany(self.arraysize if size is None else size)
+        except PhantomError as error:
+            raise translated(error) from error
 
     def fetchall(self) -> list[tuple[Any, ...]]:
         """The rows that are left."""
         result = self._result
         if result is None or not result.names or self.connection._database is None:
             result = self._rows()
-        return result.fetchall()
+        try:
+            return result.fetchall()
+        except PhantomError as error:
+            raise translated(error) from error
 
     def arrow(self) -> pa.Table:
         """All rows as an Arrow table."""
-        return self._rows().arrow()
+        try:
+            return self._rows().arrow()
+        except PhantomError as error:
+            raise translated(error) from error
 
     def __iter__(self) -> Iterator[tuple[Any, ...]]:
         return self
 
     def __next__(self) -> tuple[Any, ...]:
-        row = self._rows().fetchone()
+        row = self.fetchone()
         if row is None:
             raise StopIteration
         return row

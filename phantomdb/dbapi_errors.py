@@ -26,7 +26,7 @@ class Diagnostics:
     """psycopg's `error.diag`; unknown fields are None."""
 
     severity = "ERROR"
-    message_hint = schema_name = datatype_name = context = None
+    datatype_name = context = None
 
     def __init__(self, error: Error) -> None:
         of = error.__cause__
@@ -35,6 +35,8 @@ class Diagnostics:
         self.table_name: str | None = getattr(of, "table", None)
         self.column_name: str | None = getattr(of, "column", None)
         self.message_detail: str | None = getattr(of, "detail", None)
+        self.message_hint: str | None = getattr(of, "hint", None)
+        self.schema_name: str | None = getattr(of, "schema", None)
         position: int | None = getattr(of, "position", None)
         self.statement_position = None if position is None else str(position)
 

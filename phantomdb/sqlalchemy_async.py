@@ -1,22 +1,26 @@
 """The SQLAlchemy dialect for asyncio: what create_async_engine("phantomdb:///data") uses.
 
-Each connection runs its statements in a thread, so that the event loop is not blocked. It has its own thread because a
-statement may wait for a lock that another connection holds, and in a shared pool that connection might never get a
-thread.
+SQLAlchemy calls a DB-API connection from a greenlet that can await. A shared database waits for its server there, with
+no thread. A database in this process computes instead of waiting, so each of its connections has a thread: a statement
+may wait for a lock that another connection holds, and in a shared pool that connection might never get one.
 """
 from __future__ import annotations
 
 import asyncio
+import socket
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from sqlalchemy.engine import AdaptedConnection
+from sqlalchemy.exc import MissingGreenlet
 from sqlalchemy.pool import AsyncAdaptedQueuePool
 from sqlalchemy.util import await_only
 
 from phantomdb import dbapi
+from phantomdb.client.awaited.driver import ASYNCIO, AsyncioDriver, Turn
+from phantomdb.protocol.drivers import BLOCKING, Driver
 from phantomdb.sqlalchemy_base import BaseDialect, PhantomExecutionContext
 
 if TYPE_CHECKING:
@@ -27,45 +31,95 @@ __all__ = ["AsyncPhantomDialect"]
 T = TypeVar("T")
 
 
-class _Thread:
-    """Runs one call after the other."""
+class _GreenletDriver(AsyncioDriver):
+    """The client's driver under SQLAlchemy: methods give results, and their greenlet awaits the event loop. Outside
+    such a greenlet, where a program uses `driver_connection` itself, they block."""
+
+    gives_coroutines = False
+
+    @staticmethod
+    def _done(step: Callable[[Driver], Coroutine[Any, Any, T]]) -> T:
+        try:
+            return await_only(step(ASYNCIO))
+        except MissingGreenlet:
+            return BLOCKING.finish(step(BLOCKING))
+
+    async def wait(self, connection: socket.socket, timeout_s: float | None, *, to_write: bool) -> bool:
+        return self._done(lambda driver: driver.wait(connection, timeout_s, to_write=to_write))
+
+    async def sleep(self, seconds: float) -> None:
+        self._done(lambda driver: driver.sleep(seconds))
+
+    async def slowly(self, function: Callable[..., T], *arguments: Any) -> T:
+        return self._done(lambda driver: driver.slowly(function, *arguments))
+
+    async def wait_for(self, turn: Turn) -> None:
+        await_only(turn.wait())
+
+    def finish(self, coroutine: Coroutine[Any, Any, T]) -> T:
+        return BLOCKING.finish(coroutine)
+
+
+class _InLoop:
+    """Runs the calls of a connection whose driver awaits."""
+
+    def run(self, call: Callable[..., T], *arguments: Any) -> T:
+        return call(*arguments)
+
+    def terminate(self, connection: Any) -> None:
+        connection._hang_up()
+
+    def end(self) -> None:
+        pass
+
+
+class _InThread:
+    """Runs the calls of a connection that blocks, one after the other."""
 
     def __init__(self) -> None:
         self._executor = ThreadPoolExecutor(1, "phantomdb-connection")
+        self.connection: dbapi.Connection | None = None      # to interrupt when the task is cancelled
 
-    def run(self, call: Callable[..., T], *arguments: Any, on_cancel: Callable[[], None] | None = None) -> T:
+    def run(self, call: Callable[..., T], *arguments: Any) -> T:
         """The call's result. SQLAlchemy's greenlet waits for it; the event loop does not."""
         waiting = asyncio.get_running_loop().run_in_executor(self._executor, call, *arguments)
         try:
             return await_only(waiting)
         except asyncio.CancelledError:
-            if on_cancel is not None:
-                on_cancel()
+            if self.connection is not None:
+                self.connection.interrupt()
             raise
 
-    def end(self, last: Callable[[], object] | None = None) -> None:
-        """Shut down without waiting; `last` is called after the pending calls."""
-        if last is not None:
-            self._executor.submit(last)
+    def terminate(self, connection: dbapi.Connection) -> None:
+        connection.interrupt()
+        self._executor.submit(connection.close)              # after the pending calls
+        self.end()
+
+    def end(self) -> None:
         self._executor.shutdown(wait=False)
+
+
+def _in_thread(connect: Callable[[], dbapi.Connection]) -> _Connection:
+    thread = _InThread()
+    try:
+        thread.connection = thread.run(connect)
+    except BaseException:
+        thread.end()
+        raise
+    return _Connection(thread.connection, thread)
 
 
 class _Connection(AdaptedConnection):
     """Looks like a connection of phantomdb.dbapi, which SQLAlchemy calls synchronously."""
 
-    __slots__ = ("_thread",)
+    __slots__ = ("_runner",)
     _connection: Any                     # a dbapi.Connection
 
-    def __init__(self, connect: Callable[[], dbapi.Connection]) -> None:
-        self._thread = _Thread()
-        try:
-            self._connection = self._thread.run(connect)
-        except BaseException:
-            self._thread.end()
-            raise
+    def __init__(self, connection: dbapi.Connection, runner: _InLoop | _InThread) -> None:
+        self._connection, self._runner = connection, runner
 
     def run(self, call: Callable[..., T], *arguments: Any) -> T:
-        return self._thread.run(call, *arguments, on_cancel=self._connection.interrupt)
+        return self._runner.run(call, *arguments)
 
     def cursor(self, is_streaming: bool = False) -> _Cursor:
         return (_StreamingCursor if is_streaming else _Cursor)(self, self._connection.cursor())
@@ -85,12 +139,11 @@ class _Connection(AdaptedConnection):
 
     def close(self) -> None:
         self.run(self._connection.close)
-        self._thread.end()
+        self._runner.end()
 
     def terminate(self) -> None:
         """Closes without waiting, even without an event loop, after the connection was lost or a call cancelled."""
-        self._connection.interrupt()
-        self._thread.end(self._connection.close)
+        self._runner.terminate(self._connection)
 
     @property
     def autocommit(self) -> bool:
@@ -137,7 +190,6 @@ class _Cursor:
         self._cursor.arraysize = value
 
     def _execute(self, operation: str, parameters: Any) -> None:
-        """In the connection's thread."""
         self._cursor.execute(operation, parameters)
         self._rows = deque(self._cursor.fetchall() if self._cursor.description else ())
 
@@ -203,7 +255,7 @@ class _Driver:
         if async_creator_fn is None:
             return dbapi.connect(*arguments, **options)
         connection = await_only(async_creator_fn(*arguments, **options))
-        return _Connection(lambda: connection)
+        return _in_thread(lambda: connection)
 
 
 class _ExecutionContext(PhantomExecutionContext):
@@ -229,7 +281,10 @@ class AsyncPhantomDialect(BaseDialect):
         return AsyncAdaptedQueuePool
 
     def connect(self, *arguments: Any, **options: Any) -> Any:
-        return _Connection(lambda: super(AsyncPhantomDialect, self).connect(*arguments, **options))
+        database = options.get("database")
+        if options.get("shared") or (isinstance(database, str) and "://" in database):
+            return _Connection(super().connect(*arguments, _driver=_GreenletDriver(), **options), _InLoop())
+        return _in_thread(lambda: super(AsyncPhantomDialect, self).connect(*arguments, **options))
 
     def do_terminate(self, connection: Any) -> None:
         connection.terminate()

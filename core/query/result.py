@@ -62,7 +62,8 @@ class Result:
     def _all(self) -> list[Row]:
         if self._rows is None:
             self._rows = self._source.fetchall() if self._source is not None else []
-            self.row_count = len(self._rows) if self.row_count < 0 else self.row_count
+            if self.row_count < 0 or self._source is not None:
+                self.row_count = len(self._rows)
         return self._rows
 
     def fetchall(self) -> list[Row]:
@@ -137,6 +138,8 @@ class Result:
             yield row
 
     def __len__(self) -> int:
+        if self._rows is None and self._source is not None and self.row_count >= 0:
+            return self.row_count                            # without converting or fetching the rows
         return len(self._all())
 
     # ---------------------------------------------------------------- Arrow and data frames

@@ -10,6 +10,7 @@ $project and the other stages that MongoDB allows run over the events. All event
 commit timestamp in another form. If the collection is renamed or dropped, the stream reports it and ends. """
 from __future__ import annotations
 
+import time
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -104,8 +105,9 @@ class ChangeStream:
 
     def _poll(self, timeout_s: float | None) -> Document | None:
         """The next event, or None after so many seconds."""
-        while not self._events:
-            batch = self._rows.next(timeout_s)
+        deadline = None if timeout_s is None else time.monotonic() + timeout_s
+        while not self._events:                              # the pipeline may drop all events of a batch
+            batch = self._rows.next(None if deadline is None else max(deadline - time.monotonic(), 0.0))
             if batch is None:
                 return None
             self._take(batch)
@@ -242,9 +244,14 @@ def _cluster_time(timestamp: int) -> Timestamp:
     return Timestamp(milliseconds // 1000, (milliseconds % 1000 << LOGICAL_BITS | logical) + 1)
 
 
-def _commit_timestamp(time: Timestamp) -> int:
-    part = max(0, time.inc - 1)
-    return (time.time * 1000 << LOGICAL_BITS) + part
+def _commit_timestamp(moment: Timestamp) -> int:
+    part = max(0, moment.inc - 1)
+    return (moment.time * 1000 << LOGICAL_BITS) + part
+
+
+def token_after(timestamp: int) -> Document:
+    """The token of a stream that has had all commits up to this one."""
+    return _token(timestamp, _WHOLE)
 
 
 def _token(timestamp: int, position: int) -> Document:

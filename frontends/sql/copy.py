@@ -13,8 +13,9 @@ from __future__ import annotations
 
 import io
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import nullcontext
+from contextvars import ContextVar
 from typing import IO, TYPE_CHECKING, Any
 
 from phantomdb.core.query.errors import (
@@ -28,7 +29,7 @@ from phantomdb.core.query.result import Result
 from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.extensions import MARK
 from phantomdb.frontends.sql.names import table_of
-from phantomdb.frontends.sql.parse import Node, Statement, location_of, query_of, text_of
+from phantomdb.frontends.sql.parse import Node, Statement, location_of, part, query_of, split, text_of
 from phantomdb.frontends.sql.settings import is_true, options_of, text_of_constant
 
 if TYPE_CHECKING:
@@ -44,6 +45,16 @@ _FOUND_OUT = {"format", "delimiter", "null", "header", "quote", "encoding", "dec
 _FORCING = ("force_quote", "force_null", "force_not_null")       # these name columns
 _UNSUPPORTED = {"freeze", "on_error", "default", "log_verbosity", "reject_limit"}
 
+# Set while a client's text runs: (path, whether it is read) -> the client's file, if it has sent or expects that one.
+client_files: ContextVar[Callable[[str, bool], IO[bytes] | None] | None] = ContextVar("client_files", default=None)
+
+
+def paths_of(text: str) -> list[tuple[str, bool]]:
+    """(path, whether it is read) of each COPY of the text that names one. SyntaxFailure."""
+    nodes = [part(statement.node)[1] for statement in split(text) if statement.word == "COPY"]
+    return [(node["filename"], "is_from" in node) for node in nodes
+            if not node.get("filename", MARK).startswith(MARK) and "is_program" not in node]
+
 
 def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     """SyntaxFailure, FeatureNotSupported, InsufficientPrivilege, and what reading, writing and inserting raise."""
@@ -51,6 +62,8 @@ def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Param
         if name in node:
             raise FeatureNotSupported(what, position=location_of(node[name]))
     file, parameters = _file(statement, node.get("filename"), parameters)
+    if isinstance(file, str) and (open_file := client_files.get()) is not None:
+        file = open_file(file, "is_from" in node) or file
     if isinstance(file, str):
         sql.session.require(Role.ADMIN, "use files of the server")
     options = node.get("options", [])

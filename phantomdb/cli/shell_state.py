@@ -259,4 +259,4 @@ def sql_session(db: phantomdb.Database | RemoteDatabase) -> Any:
         from phantomdb.core.frontends import frontend
         return frontend("sql").session(db.session())
     from phantomdb.client.session import RemoteSession
-    return RemoteSession(db._connections, "serializable")
+    return RemoteSession(db._pool, "serializable")

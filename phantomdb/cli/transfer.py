@@ -109,7 +109,7 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
                 raise InvalidArgument(f"the latest changes are in {log.name}: end the program that uses it, or run "
                                       "sqlite3 FILE 'PRAGMA wal_checkpoint(TRUNCATE)'")
             with row_progress("sending", Path(job.path).stat().st_size) as progress:
-                done = import_(db._connections.of_thread(), file, job, progress.set_bytes)
+                done = db._source.run(import_, file, job, progress.set_bytes)
         for note in done.notes:
             print(f"note: {shown(note)}", file=sys.stderr)
         if done.created:
@@ -195,7 +195,7 @@ def export(source: str, what: str, target: str, form: FileFormat) -> None:
             count = write_named(db.frontend("sql"), what, file, form, progress.set_rows)
         else:
             from phantomdb.client.files import export as export_from
-            count = export_from(db._connections.of_thread(), what, file, form)
+            count = db._source.run(export_from, what, file, form)
         file.flush()
     if is_file:
         seconds = time.perf_counter() - started

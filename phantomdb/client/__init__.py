@@ -1,9 +1,19 @@
-"""Databases in another process, by the API of phantomdb.open(): connect() in database.py.
+"""Databases in another process, by the API of phantomdb.open(). docs/protocol.md specifies what is sent.
 
-    connection.py   one connection: calls and their answers
-    folder.py       the server of a folder, found or started
-    database.py     the API of open(), over connections
-    documents.py    collections and cursors
+All logic is coroutines that do no waiting of their own: a driver does it, by blocking (protocol/drivers.py) or in an
+event loop (awaited/driver.py). From the bottom up:
 
-docs/protocol.md specifies what is sent, and phantomdb/protocol has what the server shares of it.
+    servers.py, folder.py   where the server is; that of a folder is found or started
+    dialing.py              connecting to the leader, and telling a silent server from a slow one
+    states.py, texts.py     the states of a session, and what a statement does to them
+    connection.py           a session: calls, their cancellation, and going on after a loss
+    sources.py              how an operation on a connection becomes a blocking or an awaited method
+    pool.py, threads.py     the connections of one client; one for each thread
+    pages.py, rows.py       results that come in pages
+    statements.py, transactions.py, turns.py, documents.py, key_values.py, streams.py, files.py, loading.py, upkeep.py
+                            the operations
+    api.py                  the methods that both APIs have
+    database.py, awaited/   connect(), blocking and for asyncio
+    session.py, dbapi.py    connections of phantomdb.dbapi
+    mongo.py, cluster.py    PyMongo's client; questions to all nodes of a cluster
 """

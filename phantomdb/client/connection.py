@@ -1,458 +1,418 @@
-"""Sessions at a server: calls go out, and answers come back in the same order.
+"""A session at a server: calls go out, and answers come back in the same order.
 
-    Link              one socket that speaks ZeroMQ's protocol (link.py)
-    ServerConnection  a session. When its link breaks it continues on another, which servers.py picks: an unanswered
-                      call is resent under the same number, and takes effect once
-    Connections       all of one client: one for each thread and each transaction
+When its socket breaks, the session continues on another, which dialing.py finds. An unanswered call is sent again
+under the same number, and takes effect once. What cannot continue, such as a transaction, is reported as lost.
+
+The coroutines here await only their driver, so the same code serves threads, greenlets and asyncio.
 """
 from __future__ import annotations
 
-import atexit
 import contextlib
-import itertools
 import os
-import re
-import threading
 import time
-import weakref
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any, NamedTuple
 
-from phantomdb.client.texts import Effect, effects_of
-from phantomdb.client.servers import FolderServer
+from phantomdb.client.dialing import Dialer, Watch
+from phantomdb.client.states import LOST_BLOCK, NONE, ConnectionState, SessionState
+from phantomdb.client.texts import Effect
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, InvalidArgument, PhantomError
-from phantomdb.protocol.errors import AnswerLost, CommitUnknown, ConnectionLost, NotLeader, TransactionLost, error_of
+from phantomdb.core.values import Type
+from phantomdb.protocol.answers import Documents, Done, Failure, Rows
+from phantomdb.protocol.drivers import Driver
+from phantomdb.protocol.errors import (
+    AnswerLost,
+    CommitUnknown,
+    ConnectionLost,
+    NotLeader,
+    Overloaded,
+    TransactionLost,
+    error_of,
+)
+from phantomdb.protocol.transport import Patience, Transport, within
 
-if TYPE_CHECKING:
-    from phantomdb.protocol.link import Link
-    from phantomdb.protocol.servers import Target
-
-VERSION = 1                              # of the protocol
-HINTS_MAX = 5                            # redirects before pausing between them
-ELECTION_TIMEOUT_S = 5.0                 # for finding a leader
-FIRST_TIMEOUT_S = 5.0                    # for a folder's server that is being replaced
 GO_ON_TIMEOUT_S = 30.0                   # for a server that was lost in the middle of a call
 LOSSES_MAX = 5                           # retries of one call, which may be what kills the server
-PAUSE_S, LONGEST_PAUSE_S = 0.05, 1.0
+PAUSE_S, LONGEST_PAUSE_S = 0.05, 0.5
+STOP_TIMEOUT_S = 1.0                     # the wait for a cancelled call to stop; then the next call waits for it
 SESSION_BYTES = 16
 
-_OF_THE_LINK = frozenset(("next", "forget", "item", "mark", "rollback_to"))      # these refer to state of the lost link
+IDLE, CALLING, CLOSED, FORKED = ConnectionState              # a global is quicker than a member
+Message = list[Any]                      # an answer with its call's number; protocol/answers.py names the fields
+_FAILURE = Failure.status
+_OF_THE_SOCKET = frozenset(("next", "item", "snapshot"))     # these name what has ended with it
 _READING = frozenset(("find", "explain", "timestamp", "subscribe", "outcome", "begin", "isolation", "database",
-                      "upload", "download", "export"))
-_READING_SQL = re.compile(r"\s*(select|values|table|show|explain)\b", re.IGNORECASE)
-_COMMITTED = ["rows", None, None, None, "COMMIT", -1, None, (), 0, None]
+                      "upload", "download", "export", "written"))
+_STATE_LOST = ("the server was lost, and with it what this session had: temporary tables, locks, cursors or prepared "
+               "statements")
 
 
-class ServerConnection:
-    """Runs one call at a time. Other threads wait, such as those that read the further pages of a result."""
+class Statement(NamedTuple):
+    """A text that the server knows by a number, with the columns of its last result."""
 
-    def __init__(self, target: Target) -> None:
-        self._target = target
-        self._identity = os.urandom(SESSION_BYTES)
-        self._numbers = itertools.count(1)
-        self._turn = threading.RLock()                       # held while a call runs
-        self.is_calling = False                              # with or without a link
-        self._link: Link | None = None
-        self.isolation: str | None = None                    # for transactions that BEGIN starts
-        self.settings: dict[str, str] = {}                   # made by SET outside transactions
-        self.texts: dict[str, tuple[int, Any, Any]] = {}     # statement -> its number, names and types
+    number: int
+    names: tuple[str, ...]
+    types: tuple[Type, ...]
+
+
+class Connection:
+    """Makes one call at a time: callers hold its `turn`, a lock of its driver. It connects with open() or its first
+    call."""
+
+    def __init__(self, dialer: Dialer, driver: Driver) -> None:
+        self._dialer, self.driver, self.turn = dialer, driver, driver.new_turn()
+        self.state, self.session = IDLE, SessionState()
+        self.identity = os.urandom(SESSION_BYTES)
+        self.transport: Transport | None = None
+        self.version = 0                                     # of the protocol, as agreed with the server
+        self.statements: dict[str, Statement] = {}
         self.notices: Sequence[str] = ()                     # of the last SQL
-        # 1: in a transaction, 2: in a failed one; plus 4 if the session has a temporary table or the like
-        self.state = 0
-        self._running = 0                                    # the number of the call that awaits its answer
-        self._is_sent = False                                # whether any part of that call was sent
-        self.is_inside = False                               # in a transaction of the call "begin"
-        self._is_lost = False                                # that one, or BEGIN's, and the program has yet to end it
-        self.was_interrupted = False                         # the last call's outcome is unknown
+        self.results: dict[int, Any] = {}                    # weak references to the readers of unread pages
         self.forgotten: list[int] = []                       # results that were dropped before their end
-        self.is_open = True
-        self.is_forked = False                               # it belongs to the parent process
-        try:
-            self._connect()
-        except BaseException:
-            self.close()
-            raise
+        self.keys: tuple[Any, ...] = ("kv",)                 # how calls of keys begin; a snapshot has its own
+        self.number = 0                                      # of the last call
+        self._interrupted = -1                               # the number of the last call whose caller stopped waiting
+        self._abandoned: list[int] = []                      # calls whose answers are yet to be read, for their state
 
-    # ---------------------------------------------------------------- the link
+    @property
+    def is_open(self) -> bool:
+        return self.state is IDLE or self.state is CALLING
 
-    def _connect(self) -> None:
+    @property
+    def is_plain(self) -> bool:
+        """Whether it is idle and holds nothing, so that another thread or task may have it."""
+        return self.state is IDLE and not (self._abandoned or self.results) and self.session.is_plain
+
+    @property
+    def running(self) -> int:
+        """The number of the call that awaits its answer, or 0."""
+        transport = self.transport
+        if transport is None or self.state is not CALLING or transport.last_answered == transport.last_sent:
+            return 0
+        return transport.last_sent
+
+    @property
+    def was_interrupted(self) -> bool:
+        """Whether the outcome of the last call is unknown."""
+        return self._interrupted == self.number
+
+    def use(self, driver: Driver) -> None:
+        """From now on this driver waits."""
+        self.driver, self.turn = driver, driver.new_turn()
+        if self.transport is not None:
+            self.transport.use(driver)
+            self._patience = Watch(self._dialer, driver, self._welcome).wait
+
+    # ---------------------------------------------------------------- the socket
+
+    async def open(self) -> Transport:
         """Raises ConnectionLost, and the server's errors such as Unauthorized."""
+        session = self.session
+        self.statements.clear()
         if not self.is_open:
             raise DatabaseClosed
-        self.texts.clear()
-        self.forgotten.clear()
-        target = self._target
-        deadline = time.monotonic() + ELECTION_TIMEOUT_S
-        for hints in itertools.count(1):
-            self._link = link = target.servers.link()
-            try:
-                self.server = self._ask(0, "hello", ({
-                    "version": VERSION, "key": target.key, "database": target.database, "session": self._identity,
-                    "settings": self.settings, "arrow": True, **target.options},))[1]
-                if self.isolation is not None:
-                    self._ask(0, "isolation", (self.isolation,))
-            except ConnectionLost:
-                target.servers.avoid(link)
-                raise
-            except NotLeader as error:
-                self._move(error)
-                if time.monotonic() > deadline:
-                    raise ConnectionLost(f"no server takes calls: {error}") from None
-                if hints >= HINTS_MAX:                       # they name a dead leader, or each other
-                    time.sleep(PAUSE_S)
-            except BaseException:                            # including Ctrl-C: there may be no session yet
-                self._disconnect()
-                raise
-            else:
-                target.servers.learn(self.server.get("nodes", ()))
-                link.be_patient()
-                return
-
-    def _move(self, error: NotLeader) -> None:
-        """Switch to the leader that the error names, or else to the next server."""
-        link = self._link
-        self._disconnect()
-        if error.leader:
-            self._target.servers.go_to(error.leader)
-        elif link is not None:
-            self._target.servers.avoid(link)
+        transport, self._welcome = await self._dialer.dial(self.driver, {
+            "session": self.identity, "settings": session.settings, "arrow": True})
+        self.transport, self.version = transport, self._welcome.version
+        self._patience = Watch(self._dialer, self.driver, self._welcome).wait
+        session.reported = 0
+        try:
+            if not self.is_open:                             # another thread has closed it meanwhile
+                raise DatabaseClosed
+            if session.isolation is not None:
+                transport.send([0, "isolation", session.isolation])
+                self._checked(await transport.answer(0, self._patience))
+        except BaseException:
+            self._disconnect()
+            raise
+        return transport
 
     def _disconnect(self) -> None:
-        link, self._link = self._link, None
-        if link is not None:
-            link.close()
-
-    def _ask(self, number: int, name: str, arguments: Sequence[Any]) -> list[Any]:
-        message, link = [number, name, *arguments], self._link
-        if link is None:
-            if self.is_forked:
-                raise ForkedProcess("this belongs to the parent process, and continues there: begin a new one here")
-            raise ConnectionLost
-        self._is_sent = True
-        try:
-            while self.forgotten:
-                link.send([0, "forget", self.forgotten.pop()])           # nobody reads the answer
-            link.send(message)
-            self._running = number
-            answer = link.answer(number)
-        except PhantomError:                                 # lost, or out of step
-            if not link.is_unwritten:
-                self._disconnect()
-            raise
-        except BaseException:                                # Ctrl-C, or what the handler of another signal raises
-            if not link.is_unwritten:
-                self.was_interrupted = True
-                self._cancel(link, number)
-            raise
-        finally:
-            self._running = 0
-        if answer[1] == "error":
-            self.state = answer[2].get("state", 0)
-            error = error_of(answer[2])
-            if isinstance(error, CommitUnknown):             # from a cluster without a majority
-                error.id = f"{self._identity.hex()}-{number}"
-            raise error
-        return answer[1:]
+        transport, self.transport = self.transport, None
+        if transport is not None:
+            transport.close()
+            self.session.lose()
+        for held in (self.results, self.forgotten, self._abandoned):
+            held.clear()
 
     # ---------------------------------------------------------------- calls
 
-    def call(self, name: str, *arguments: Any) -> list[Any]:
-        """The server's answer without the call's number: a status and its fields. Raises the server's errors.
-        KeyboardInterrupt and other exceptions of signal handlers are raised after the server has stopped the call. If
-        the server is lost and does not return in time, raises ConnectionLost or CommitUnknown; an open transaction
-        raises TransactionLost at once."""
+    async def call(self, *call: Any, number: int = 0) -> Message:
+        """Takes a call's name and arguments, and returns the answer. Raises the server's errors. `number` repeats an
+        earlier call.
+
+        If the server is lost and does not return in time, it raises ConnectionLost or CommitUnknown; in a transaction
+        it raises TransactionLost at once. KeyboardInterrupt, a cancelled task and the like stop the call at the server.
+        """
+        if self.state is not IDLE:
+            raise self._refusal()
+        self.state, transport = CALLING, self.transport
         try:
-            with self._turn:
-                if self.is_calling:                          # this thread already holds the lock
-                    raise InvalidArgument("a signal handler has interrupted a call, and cannot make another one in the "
-                                          "same transaction or session")
-                self.is_calling = True
+            if not number:
+                number = self.number = self.number + 1
+            if transport is None or self.session.is_lost:
+                return await self._go_on(ConnectionLost(), number, self._as_text(call), is_sent=False)
+            try:
+                return await self._ask(transport, number, call)
+            except (ConnectionLost, NotLeader) as error:
+                if self.state is not CALLING or not await self._is_gone(error):
+                    raise
+                lost = ConnectionLost(str(error))
+            return await self._go_on(lost, number, self._as_text(call), is_sent=transport.last_sent >= number)
+        finally:
+            if self.state is CALLING:
+                self.state = IDLE
+
+    async def call_briefly(self, *call: Any) -> Message:
+        """For a caller that has been told to stop: a server that is silent for a moment counts as lost."""
+        patience, self._patience = self._patience, within(STOP_TIMEOUT_S)
+        try:
+            return await self.call(*call)
+        finally:
+            self._patience = patience
+
+    def _refusal(self) -> PhantomError:
+        if self.state is FORKED:
+            return ForkedProcess("this belongs to the parent process, and continues there: begin a new one here")
+        if self.state is CLOSED:
+            return ConnectionLost("the connection is closed")
+        return InvalidArgument("a signal handler has interrupted a call, and cannot make another one in the same "
+                               "transaction or session")
+
+    async def _ask(self, transport: Transport, number: int, call: tuple[Any, ...]) -> Message:
+        """One attempt."""
+        try:
+            while self.forgotten:
+                transport.send([0, "forget", self.forgotten.pop()])      # nobody reads the answer
+            if self._abandoned:
+                transport.send([number, *call])
+                await self._catch_up(transport, self._patience)
+                answer = await transport.answer(number, self._patience)
+            else:
+                answer = transport.exchange(number, call) or await transport.answer(number, self._patience)
+        except ConnectionLost:
+            self._dialer.target.servers.avoid(transport.address)
+            transport.close()                                # close() leaves that to the reader
+            self._disconnect()
+            raise
+        except BaseException as error:
+            if transport.last_sent == number:
+                await self._stop(transport, error, number, call)
+            raise                                            # otherwise nothing was sent: it could not be encoded, say
+        return self._checked(answer) if answer[1] == _FAILURE else answer
+
+    def _checked(self, answer: Message) -> Message:
+        """Raises the error that an answer has."""
+        if answer[1] != _FAILURE:
+            return answer
+        described = Failure.of(answer).error
+        error = error_of(described)
+        if isinstance(error, CommitUnknown):
+            error.id = f"{self.identity.hex()}-{answer[0]}"
+        elif isinstance(error, NotLeader) and self.transport is not None:
+            self._dialer.follow(error, self.transport.address)
+            self._disconnect()
+        elif "state" in described:
+            self.session.report(described["state"])
+        raise error
+
+    def learn(self, rows: Rows) -> None:
+        """Takes the session's state from a statement's answer."""
+        self.notices = rows.notices
+        if rows.state != self.session.reported:
+            self.session.report(rows.state)
+        if rows.settings is not None:
+            self.session.settings = rows.settings
+
+    # ---------------------------------------------------------------- when the caller stops waiting
+
+    async def _stop(self, transport: Transport, error: BaseException, number: int, call: tuple[Any, ...]) -> None:
+        """Stops a call whose caller was interrupted. All that matters is done before the first await, which a cancel
+        scope would cancel again."""
+        self._interrupted = self.number
+        session, (name, *arguments) = self.session, self._as_text(call)
+        effects = session.effects(name, arguments)
+        self.statements.clear()                              # the answer may have new columns for one
+        if isinstance(error, PhantomError) or transport.unsent or not transport.is_whole or (
+                transport.last_answered == number):
+            self._disconnect()                               # the two sides may be out of step
+            if Effect.COMMITS in effects:                    # it may be committed, so it is not known to be lost
+                session.end_transaction()
+            return
+        self._abandoned.append(number)
+        with contextlib.suppress(ConnectionLost):            # the next call finds out
+            if effects[0] is not Effect.ROLLS_BACK:
+                transport.send([0, "cancel", number])
+            if Effect.BEGINS in effects and session.transaction is NONE:
+                self.post("sql", "ROLLBACK", ())             # the program does not know that it has a transaction
+            if not isinstance(error, GeneratorExit):
                 try:
-                    return self._called(name, arguments)
+                    await self._catch_up(transport, within(STOP_TIMEOUT_S))
                 finally:
-                    self.is_calling = False
-        finally:
-            if not self.is_open:
-                self._let_go()
+                    if not transport.is_whole:
+                        self._disconnect()
 
-    def _called(self, name: str, arguments: Sequence[Any]) -> list[Any]:
-        if self._is_lost:
-            return self._after_loss(name, arguments)
-        number = next(self._numbers)
-        self._is_sent = self.was_interrupted = False
-        try:
-            return self._ask(number, name, arguments)
-        except ConnectionLost as lost:
-            if type(lost) is not ConnectionLost or not self.is_open:
-                raise
-            return self._go_on(lost, number, name, arguments)
-        except NotLeader as error:
-            self._move(error)
-            return self._go_on(ConnectionLost(str(error)), number, name, arguments)
+    async def _catch_up(self, transport: Transport, patience: Patience) -> None:
+        """Reads the answers that nobody waits for."""
+        while self._abandoned:
+            if transport.last_answered == self._abandoned[0]:
+                raise ConnectionLost("a signal has come between an answer and its effects")
+            answer = await transport.answer(self._abandoned[0], patience)
+            rest = None
+            if answer[1] == Rows.status:
+                self.learn(rows := Rows.of(answer))
+                rest = rows.rest
+            elif answer[1] == Documents.status:
+                rest = Documents.of(answer).rest
+            elif answer[1] == _FAILURE and (state := Failure.of(answer).error.get("state")) is not None:
+                self.session.report(state)
+            if rest is not None:
+                self.forgotten.append(rest)
+            del self._abandoned[0]
 
-    def is_calling_here(self) -> bool:
-        """Whether this thread is waiting for an answer, which means that a signal handler has interrupted it."""
-        if not self.is_calling or not self._turn.acquire(blocking=False):
-            return False
-        try:
-            return self.is_calling
-        finally:
-            self._turn.release()
+    def post(self, *call: Any) -> None:
+        """Sends a call without waiting. It runs before any later one, or the connection is lost."""
+        if self.transport is not None and self.is_open:
+            if self.running and not self.was_interrupted:    # another task waits, and skips this answer
+                number = 0
+            else:
+                number = self.number = self._interrupted = self.number + 1
+                self._abandoned.append(number)
+            with contextlib.suppress(ConnectionLost):
+                self.transport.send([number, *call])
 
-    def _go_on(self, lost: ConnectionLost, number: int, name: str, arguments: Sequence[Any]) -> list[Any]:
-        """Repeat the call at the restarted server or at another one, if that is safe."""
-        if name == "run":                                    # the statement's number was lost with the link
-            name, arguments = "sql", (next(text for text, cached in self.texts.items() if cached[0] == arguments[0]),
-                                      *arguments[1:])
-        state = self.state
-        if self.is_inside or state & 3:
-            effects = self._effects(name, arguments)
-            if Effect.COMMITS not in effects:
-                self._is_lost = True
-                return self._after_loss(name, arguments)
-            self.state, self.is_inside = 0, False
-            committed = self._committed(lost, number)
-            if len(effects) > 1:
-                raise AnswerLost
-            return ["done", committed] if name == "commit" else list(_COMMITTED)
-        self.state = 0
-        if name in _OF_THE_LINK:
+    def interrupt(self) -> None:
+        """Stop the running call, if any; its caller gets the error. Any thread may call this."""
+        if (number := self.running) and (transport := self.transport) is not None:
+            with contextlib.suppress(ConnectionLost):
+                transport.send([0, "cancel", number])
+
+    # ---------------------------------------------------------------- when the server is lost
+
+    async def _is_gone(self, error: PhantomError) -> bool:
+        """Whether the call has to continue elsewhere. A leader that cannot tell the fate of a commit may have been
+        deposed: then its successor knows."""
+        if isinstance(error, CommitUnknown) and self._dialer.is_cluster and self.transport is not None:
+            with contextlib.suppress(PhantomError):
+                self.number += 1
+                await self._ask(self.transport, self.number, ("timestamp",))
+        return self.transport is None
+
+    def _as_text(self, call: tuple[Any, ...]) -> tuple[Any, ...]:
+        """The same call without a statement's number, which only its socket knows."""
+        if call[0] != "run":
+            return call
+        _, number, parameters = call
+        return "sql", next(text for text, known in self.statements.items() if known.number == number), parameters
+
+    async def _go_on(self, lost: ConnectionLost, number: int, call: tuple[Any, ...], *, is_sent: bool) -> Message:
+        """Makes a call for which there is no socket, if that is safe. `is_sent`: a server may have got it."""
+        session, (name, *arguments) = self.session, call
+        effects = session.effects(name, arguments)
+        if session.transaction is not NONE:
+            if is_sent and Effect.COMMITS in effects:
+                session.end_transaction()
+                try:
+                    timestamp = await self._committed(lost, number)
+                except TransactionLost:
+                    if effects[0] is not Effect.COMMITS:     # as if a statement before the COMMIT had failed
+                        session.transaction, session.is_lost = LOST_BLOCK, True
+                    raise
+                if len(effects) > 1:
+                    raise AnswerLost
+                return _ended(number, name, "COMMIT", timestamp)
+            if effects[0] in (Effect.COMMITS, Effect.ROLLS_BACK):
+                session.end_transaction()
+            if effects[0] is not Effect.ROLLS_BACK:
+                raise TransactionLost
+            if len(effects) == 1:
+                return _ended(number, name, "ROLLBACK")
+        if name in _OF_THE_SOCKET:
             raise lost
-        if state & 4:
-            raise ConnectionLost("the server was lost, and with it what this session had: temporary tables, locks, "
-                                 "cursors or prepared statements") from None
-        return self._again(lost, number, name, arguments)
+        only_reads = name in _READING or set(effects) == {Effect.READS}
+        if session.is_lost:
+            session.is_lost = session.holds_state = False
+            if is_sent and not only_reads:             # ConnectionLost would say that it had no effect
+                with contextlib.suppress(TransactionLost):
+                    await self._committed(lost, number)
+                    raise AnswerLost(f"the call took effect, but {_STATE_LOST}")
+            raise ConnectionLost(_STATE_LOST)
+        return await self._again(lost, number, call, only_reads=only_reads, is_sent=is_sent)
 
-    def _effects(self, name: str, arguments: Sequence[Any]) -> list[Effect]:
-        """What a call does to the open transaction."""
-        if name == "sql" and not self.is_inside:
-            return effects_of(arguments[0])
-        return [{"commit": Effect.COMMITS, "rollback": Effect.ROLLS_BACK}.get(name, Effect.OTHER)]
-
-    def _after_loss(self, name: str, arguments: Sequence[Any]) -> list[Any]:
-        """A call in a transaction that was lost. Raises TransactionLost unless it rolls back."""
-        if name == "run":
-            name, arguments = "sql", (next(text for text, cached in self.texts.items() if cached[0] == arguments[0]),
-                                      *arguments[1:])
-        first, *others = self._effects(name, arguments)
-        if first in (Effect.COMMITS, Effect.ROLLS_BACK):
-            self.state, self.is_inside, self._is_lost = 0, False, False
-        if first is not Effect.ROLLS_BACK:
-            raise TransactionLost from None
-        if others:
-            return self._called(name, arguments)
-        return ["done", None] if name == "rollback" else [*_COMMITTED[:4], "ROLLBACK", *_COMMITTED[5:]]
-
-    def with_rest(self, first: list[Any] | bytes, rest: int | None, text: str, parameters: Any) -> list[Any]:
-        """All rows of a statement, or their Arrow streams, including the remaining pages. If the server is lost
-        meanwhile and the statement only reads, it starts again."""
-        rows, losses = _listed(first), 0
-        while rest is not None:
-            try:
-                _, page, is_more = self.call("next", rest)
-                rows += _listed(page)
-                rest = rest if is_more else None
-            except ConnectionLost:
-                losses += 1
-                if losses == LOSSES_MAX or not _READING_SQL.match(text):
-                    raise
-                answer = self.call("sql", text, parameters)
-                rows, rest = _listed(answer[3]), answer[6]
-        return rows
-
-    def _again(self, lost: ConnectionLost, number: int, name: str, arguments: Sequence[Any]) -> list[Any]:
-        """Reconnect and resend until there is an answer, or the time or the retries run out."""
-        only_reads = name in _READING or (name == "sql" and _READING_SQL.match(arguments[0]) is not None)
-        deadline, pause_s, losses, is_sent = time.monotonic() + GO_ON_TIMEOUT_S, PAUSE_S, 0, self._is_sent
+    async def _again(self, lost: ConnectionLost, number: int, call: tuple[Any, ...], *, only_reads: bool,
+                     is_sent: bool = False) -> Message:
+        """Connects and sends the call until there is an answer, or the time or the retries run out."""
+        deadline, pause_s, losses = time.monotonic() + GO_ON_TIMEOUT_S, PAUSE_S, 0
         while losses < LOSSES_MAX:
+            may_be_done = is_sent and not only_reads
             try:
-                self._connect()
+                transport = self.transport or await self.open()
             except PhantomError as error:
-                if type(error) is not ConnectionLost and only_reads:
+                if not error.retry:
+                    if may_be_done:
+                        break
                     raise
-                if type(error) is not ConnectionLost or time.monotonic() + pause_s > deadline:
-                    break
-                time.sleep(pause_s)
-                pause_s = min(2 * pause_s, LONGEST_PAUSE_S)
-                continue
-            try:
-                return self._ask(number, name, arguments)
-            except ConnectionLost:
-                losses, is_sent = losses + 1, True
-            except NotLeader as error:
-                self._move(error)
-                losses += 1
+            else:
+                try:
+                    return await self._ask(transport, number, call)
+                except Overloaded:                           # it says nothing about the earlier attempt
+                    if not may_be_done:
+                        raise
+                except (ConnectionLost, NotLeader) as error:
+                    if not await self._is_gone(error):
+                        raise
+                    losses, is_sent = losses + 1, True
+                    continue
+            if time.monotonic() + pause_s > deadline:
+                break
+            await self.driver.sleep(pause_s)
+            pause_s = min(2 * pause_s, LONGEST_PAUSE_S)
         if only_reads or not is_sent:
             raise lost
         raise self._unknown(number) from lost
 
     def _unknown(self, number: int) -> CommitUnknown:
         unknown = CommitUnknown()
-        unknown.id = f"{self._identity.hex()}-{number}"
+        unknown.id = f"{self.identity.hex()}-{number}"
         return unknown
 
-    def _committed(self, lost: ConnectionLost, number: int) -> int:
-        """The commit timestamp of the transaction whose commit was in flight. Raises TransactionLost if it was not
-        committed."""
+    async def _committed(self, lost: ConnectionLost, number: int) -> int:
+        """The commit timestamp of a call that was in flight. Raises TransactionLost if it committed nothing."""
+        self.number += 1
         try:
-            committed: int | None = self._again(lost, next(self._numbers), "outcome", (self._identity, number))[1]
-        except ConnectionLost:
-            raise self._unknown(number) from lost
-        if committed is None:
-            raise TransactionLost from None
-        return committed
-
-    def interrupt(self) -> None:
-        """Stop the running call, if any; its caller gets the error. Any thread may call this."""
-        if (number := self._running) and (link := self._link) is not None:
-            with contextlib.suppress(ConnectionLost):
-                link.send([0, "cancel", number])
-
-    def _cancel(self, link: Link, number: int) -> None:
-        """Stop the running call and wait for its answer, so that the connection stays usable. Disconnect instead if the
-        call may not have been sent, there is no session yet, or the answer may be lost."""
-        if not number or self._running != number or not link.is_whole:
-            self._disconnect()
-            return
-        if link.has_answered(number):
-            return
-        try:
-            link.send([0, "cancel", number])
-            link.answer(number)
+            answer = await self._again(lost, self.number, ("outcome", self.identity, number), only_reads=True)
+        except AnswerLost:
+            raise
         except PhantomError:
-            self._disconnect()
+            raise self._unknown(number) from lost
+        timestamp: int | None = Done.value_of(answer)
+        if timestamp is None:
+            raise TransactionLost
+        return timestamp
+
+    # ---------------------------------------------------------------- the end
 
     def close(self) -> None:
-        """Any thread may call this; a waiting call gets ConnectionLost."""
-        self.is_open = False
-        if (link := self._link) is not None:
-            link.hang_up()
-        self._let_go()
+        """Any thread may call this; a waiting call gets ConnectionLost. The server rolls back what is open."""
+        if self.state is not FORKED:
+            self.state = CLOSED
+        transport, self.transport = self.transport, None
+        if transport is not None:
+            transport.hang_up()                              # its last user closes the socket
 
-    def _let_go(self) -> None:
-        """Close the socket, unless a call is still reading it: that call then closes it."""
-        if self._turn.acquire(blocking=False):
-            try:
-                if not self.is_calling:
-                    self._disconnect()
-            finally:
-                self._turn.release()
+    def rest(self) -> None:
+        """Lets go of the socket if that loses nothing. The next call gets another."""
+        if self.state is IDLE and self.session.transaction is NONE and not self.session.holds_state:
+            self._disconnect()
 
     def leave_to_parent(self) -> None:
         """In a child made by fork."""
-        self._turn = threading.RLock()                       # a thread of the parent may have held it
-        self.is_calling = self.is_open = False
-        self.is_forked = True
-        link, self._link = self._link, None
-        if link is not None:
-            link.socket.close()                              # shutdown() would end the parent's connection too
-
-    def __del__(self) -> None:
-        if getattr(self, "_link", None) is not None:         # its thread has ended: let the server know
-            self._disconnect()
+        self.state, self.turn = FORKED, self.driver.new_turn()           # a thread of the parent may have held it
+        transport, self.transport = self.transport, None
+        if transport is not None:
+            transport.close()                                # hang_up() would end the parent's connection too
 
 
-def _listed(page: list[Any] | bytes) -> list[Any]:
-    return [page] if isinstance(page, bytes) else list(map(tuple, page))
-
-
-class Connections:
-    """The connections of one client: each thread has its own, and each transaction takes one."""
-
-    def __init__(self, target: Target) -> None:
-        self.target = target
-        self._threads = threading.local()
-        self._mutex = threading.Lock()
-        self._idle: list[ServerConnection] = []              # the mutex guards this and `_all`
-        self._all: weakref.WeakSet[ServerConnection] = weakref.WeakSet()
-        self.is_closed = False
-        self.tables: set[str] = set()                        # names known to be tables, not collections
-        _clients.add(self)
-
-    def of_thread(self) -> ServerConnection:
-        connection: ServerConnection | None = getattr(self._threads, "connection", None)
-        if connection is None or not connection.is_open:
-            connection = self._threads.connection = self.take()
-        elif connection.is_calling and connection.is_calling_here():
-            return self.take()                               # a separate one for the signal handler
-        return connection
-
-    def take(self) -> ServerConnection:
-        """A connection for the caller alone, who must give_back() or close it."""
-        self._require()
-        with self._mutex:
-            while self._idle:
-                connection = self._idle.pop()
-                if connection.is_open:
-                    return connection
-        connection = self._new_connection()
-        with self._mutex:
-            self._all.add(connection)
-        try:
-            self._require()                                  # another thread may have closed all others meanwhile
-        except DatabaseClosed:
-            connection.close()
-            raise
-        return connection
-
-    def _require(self) -> None:
-        if self.is_closed:
-            raise DatabaseClosed
-
-    def _new_connection(self) -> ServerConnection:
-        """A dying server may still accept a connection; then another server is found or started."""
-        deadline_s = time.monotonic() + (FIRST_TIMEOUT_S if self.target.is_folder else 0.0)
-        while True:
-            try:
-                return ServerConnection(self.target)
-            except ConnectionLost:
-                if time.monotonic() >= deadline_s:
-                    raise
-                time.sleep(PAUSE_S)
-
-    def give_back(self, connection: ServerConnection) -> None:
-        with self._mutex:
-            self._idle.append(connection)
-
-    def close(self) -> None:
-        was_closed, self.is_closed = self.is_closed, True
-        with self._mutex:
-            for connection in list(self._all):
-                connection.close()
-        if isinstance(self.target.servers, FolderServer) and not was_closed:
-            self.target.servers.folder.leave()
-
-    def _let_folder_go(self) -> None:
-        """Ends the connections that hold nothing. The client stays usable, for other functions that run at exit."""
-        if isinstance(self.target.servers, FolderServer) and not self.is_closed:
-            for connection in [*self._idle, getattr(self._threads, "connection", None)]:
-                if connection is not None and not connection.state and not connection.settings:
-                    connection.close()
-            self.target.servers.folder.leave()
-
-    def _leave_to_parent(self) -> None:
-        """In a child made by fork: all connections belong to the parent. Closing them here does not affect the
-        server."""
-        self._mutex = threading.Lock()                       # a thread of the parent may have held it
-        self.target.servers.forked()
-        self._idle.clear()
-        for connection in list(self._all):
-            connection.leave_to_parent()
-
-
-_clients: weakref.WeakSet[Connections] = weakref.WeakSet()
-
-
-@atexit.register
-def _leave_folders() -> None:
-    """The next command of a script may copy or remove the folder, so its server must be done by then."""
-    for client in list(_clients):
-        client._let_folder_go()
-
-
-def _forked() -> None:
-    for client in list(_clients):
-        client._leave_to_parent()
-
-
-os.register_at_fork(after_in_child=_forked)
+def _ended(number: int, name: str, tag: str, timestamp: int | None = None) -> Message:
+    """The answer that a server would have given to the end of a transaction."""
+    return [number, *(Done(timestamp) if name in ("commit", "rollback") else Rows(None, None, None, tag, -1)).wire()]

@@ -5,11 +5,12 @@ import os
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
-from phantomdb.client.connection import Connections
+from phantomdb.client.pool import Pool
 from phantomdb.client.servers import target_of
 from phantomdb.client.session import RemoteSession
 from phantomdb.dbapi_connection import Connection
 from phantomdb.dbapi_errors import TRANSLATED, NotSupportedError, translated
+from phantomdb.protocol.drivers import BLOCKING, Driver
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import Isolation
@@ -18,11 +19,12 @@ if TYPE_CHECKING:
 class SharedConnection(Connection):
     """Made by phantomdb.dbapi.connect() with the address of a server, or with shared=True."""
 
-    def __init__(self, target: str | os.PathLike[str], autocommit: bool, isolation: Isolation, name: str | None
-                 ) -> None:
+    def __init__(self, target: str | os.PathLike[str], autocommit: bool, isolation: Isolation, name: str | None,
+                 driver: Driver | None = None) -> None:
         self._database = None
         try:
-            self._remote = session = RemoteSession(Connections(target_of(target, database=name)), isolation)
+            pool = Pool(target_of(target, database=name), driver or BLOCKING)
+            self._remote = session = RemoteSession(pool, isolation)
         except TRANSLATED as error:
             raise translated(error) from error
         self._session = self._sql = self._database = cast("Any", session)
@@ -42,8 +44,15 @@ class SharedConnection(Connection):
         """Raises NotSupportedError, like `database`."""
         raise NotSupportedError("the catalog is in another process: ask information_schema")
 
+    def _hang_up(self) -> None:
+        """Like close(), without any waiting."""
+        self._database = None
+        self._remote.hang_up()
+
     def close(self) -> None:
         """Rolls back what is open. Closing twice is fine."""
-        if self._database is not None:
+        if self._is_collected and not self._remote._pool.driver.blocks:  # a finalizer cannot await
+            self._hang_up()
+        elif self._database is not None:
             self._database = None
             self._session.close()

@@ -1,121 +1,151 @@
 """Collections of a database in another process, with PyMongo's methods, arguments, results and errors.
 
 A method call is sent to the server unchanged. A cursor is built here, so that options can be added to it, and fetches
-its documents when the first one is read.
+its documents when the first one is read. Documents and Collection serve both APIs: their Source decides whether a
+method waits. awaited/documents.py has what differs for asyncio.
 """
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import Any, Generic, TypeVar
 
 from bson import ObjectId
 from pymongo import InsertOne
 from pymongo.errors import BulkWriteError
 
-from phantomdb.client.pages import items_of
-from phantomdb.client.streams import RemoteChangeStream
+from phantomdb.client.connection import Connection, Message
+from phantomdb.client.pages import Paged
+from phantomdb.client.pool import Pool
+from phantomdb.client.sources import Api, Source
+from phantomdb.client.streams import EventFeed, RemoteChangeStream
+from phantomdb.client.upkeep import value_of
 from phantomdb.frontends.document.cursor import CommandCursor, Cursor
 from phantomdb.frontends.document.errors import InvalidIdField
 from phantomdb.frontends.document.names import check_name
 from phantomdb.frontends.document.values import Document, InvalidDocument
+from phantomdb.protocol import answers
 from phantomdb.protocol.errors import NotSendable
 
-if TYPE_CHECKING:
-    from phantomdb.client.connection import Connections, ServerConnection
+C = TypeVar("C", bound="Collection")
+Pipeline = Sequence[Mapping[str, Any]]
+Arguments = tuple[Any, ...]
 
 
-class RemoteDocuments:
-    """The counterpart of PyMongo's Database. `connection` returns the thread's connection, or a transaction's."""
+# -------------------------------------------------------------------- operations
 
-    name = "main"
-
-    def __init__(self, connection: Callable[[], ServerConnection], connections: Connections) -> None:
-        self._connection, self._take, self._tables = connection, connections.take, connections.tables
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, RemoteDocuments) and self._connection == other._connection
-
-    def __hash__(self) -> int:
-        return hash(self._connection)
-
-    def _connection_of(self, session: Any) -> ServerConnection:
-        """The connection that a call runs on; `session` is a transaction or None."""
-        if session is None:
-            return self._connection()
-        if not hasattr(session, "_connection"):
-            raise TypeError("session must be a transaction: with db.transaction() as txn: ...(..., session=txn)")
-        connection: ServerConnection = session._connection()
-        return connection
-
-    def _call(self, collection: str | None, method: str, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
-        connection = self._connection_of(named.pop("session", None))
-        if "collation" in named:                             # PyMongo's class, or a dict
-            named["collation"] = getattr(named["collation"], "document", named["collation"])
-        with refusing():
-            answer = connection.call("documents", collection, method, arguments, named)
-        return CommandCursor(items_of(connection, answer)) if answer[0] == "documents" else answer[1]
-
-    def _insert(self, collection: str, method: str, documents: Iterable[Any], arguments: tuple[Any, ...],
-                named: dict[str, Any]) -> Any:
-        """A call that inserts documents. As in PyMongo they get their _id here, so that it is known even if the call
-        fails. Rows of a table get none."""
-        added = [] if collection in self._tables else [
-            document for document in documents if isinstance(document, dict) and "_id" not in document]
-        for document in added:
-            document["_id"] = ObjectId()
-        try:
-            return self._call(collection, method, arguments, dict(named))
-        except (InvalidIdField, BulkWriteError) as error:
-            if not added or not (isinstance(error, InvalidIdField) or _is_refused_by_table(error)):
-                raise
-        for document in added:
-            del document["_id"]
-        self._tables.add(collection)
-        return self._call(collection, method, arguments, named)
-
-    def collection(self, name: str) -> RemoteCollection:
-        return RemoteCollection(self, name)
-
-    get_collection = __getitem__ = collection
-
-    def create_collection(self, name: str, **options: Any) -> RemoteCollection:
-        self._call(None, "create_collection", (name,), options)
-        return self.collection(name)
-
-    def list_collection_names(self, **named: Any) -> list[str]:
-        names: list[str] = self._call(None, "list_collection_names", (), named)
-        return names
-
-    def list_collections(self, **named: Any) -> Iterator[dict[str, Any]]:
-        collections: Iterator[dict[str, Any]] = self._call(None, "list_collections", (), named)
-        return collections
-
-    def drop_collection(self, name_or_collection: str | RemoteCollection, **named: Any) -> None:
-        name = name_or_collection if isinstance(name_or_collection, str) else name_or_collection.name
-        self._call(None, "drop_collection", (name,), named)
-
-    def watch(self, pipeline: Sequence[Mapping[str, Any]] | None = None, full_document: str | None = None,
-              **named: Any) -> RemoteChangeStream:
-        """PyMongo's change events of all collections, from now on or after a resume token."""
-        return RemoteChangeStream(self._take(), None, pipeline=pipeline, full_document=full_document, **named)
-
-    def command(self, command: str | Mapping[str, Any], value: Any = 1, **more: Any) -> dict[str, Any]:
-        result: dict[str, Any] = self._call(None, "command", (command, value), more)
-        return result
-
-
-@contextmanager
-def refusing() -> Iterator[None]:
-    """Turns a value that cannot be sent into InvalidDocument."""
+async def _sent(connection: Connection, *call: Any) -> Message:
     try:
-        yield
+        return await connection.call(*call)
     except NotSendable as error:
         raise InvalidDocument(str(error)) from None
 
 
+async def _call(connection: Connection, collection: str | None, method: str, arguments: Arguments,
+                named: dict[str, Any], explain: Callable[[], Document] | None = None) -> Any:
+    if "collation" in named:                                 # PyMongo's class, or a dict
+        named["collation"] = getattr(named["collation"], "document", named["collation"])
+    answer = await _sent(connection, "documents", collection, method, arguments, named)
+    if answer[1] != answers.Documents.status:
+        return answers.Done.value_of(answer)
+    documents: Paged[Document] = Paged.of(connection, answer)
+    return await documents.as_suits(connection, partial(CommandCursor, explain=explain))
+
+
+async def _insert(connection: Connection, tables: set[str], documents: Iterable[Any], collection: str, *call: Any
+                  ) -> Any:
+    """A call that inserts documents. As in PyMongo they get their _id here, so that it is known even if the call fails.
+    Rows of a table get none."""
+    added = [] if collection in tables else [
+        document for document in documents if isinstance(document, dict) and "_id" not in document]
+    for document in added:
+        document["_id"] = ObjectId()
+    try:
+        return await _call(connection, collection, *call)
+    except (InvalidIdField, BulkWriteError) as error:
+        if not added or not (isinstance(error, InvalidIdField) or _is_refused_by_table(error)):
+            raise
+    for document in added:
+        del document["_id"]
+    tables.add(collection)
+    return await _call(connection, collection, *call)
+
+
+def _is_refused_by_table(error: BulkWriteError) -> bool:
+    """Whether nothing was inserted because the target is a table, whose rows have no _id."""
+    details: Any = error.details
+    return not details["nInserted"] and all(
+        failure["code"] == InvalidIdField.number for failure in details["writeErrors"])
+
+
+async def _create(connection: Connection, collection: C, options: dict[str, Any]) -> C:
+    await _call(connection, None, "create_collection", (collection.name,), options)
+    return collection
+
+
+async def _index_information(connection: Connection, collection: str, arguments: Arguments, named: dict[str, Any]
+                             ) -> dict[str, Any]:
+    indexes = await _call(connection, collection, "index_information", arguments, named)
+    return {name: {**index, "key": list(map(tuple, index["key"]))} for name, index in indexes.items()}
+
+
+async def _find(connection: Connection, collection: str, specification: dict[str, Any]) -> Paged[Document]:
+    return Paged.of(connection, await _sent(connection, "find", collection, specification))
+
+
+# -------------------------------------------------------------------- both APIs
+
+class Documents(Api, Generic[C]):
+    """The counterpart of PyMongo's Database."""
+
+    name = "main"
+    _collection: type[C]
+
+    def __init__(self, source: Source, pool: Pool) -> None:
+        self._source, self._pool = source, pool
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Documents) and self._source is other._source
+
+    def __hash__(self) -> int:
+        return hash(self._source)
+
+    def _source_of(self, session: object) -> Source:
+        """Where a call runs; `session` is a transaction or None."""
+        if session is None:
+            return self._source
+        if not isinstance(session, Api):
+            raise TypeError("session must be a transaction: with db.transaction() as txn: ...(..., session=txn)")
+        return session._source
+
+    def _call(self, collection: str | None, method: str, arguments: Arguments, named: dict[str, Any]) -> Any:
+        source = self._source_of(named.pop("session")) if "session" in named else self._source
+        return source.apply(_call, (collection, method, arguments, named), {})
+
+    def collection(self, name: str) -> C:
+        return self._collection(self, name)
+
+    get_collection = __getitem__ = collection
+
+    def create_collection(self, name: str, **options: Any) -> Any:
+        return self._source_of(options.pop("session", None)).run(_create, self.collection(name), options)
+
+    def list_collection_names(self, **named: Any) -> Any:
+        return self._call(None, "list_collection_names", (), named)
+
+    def list_collections(self, **named: Any) -> Any:
+        return self._call(None, "list_collections", (), named)
+
+    def drop_collection(self, name_or_collection: str | Collection, **named: Any) -> Any:
+        name = name_or_collection if isinstance(name_or_collection, str) else name_or_collection.name
+        return self._call(None, "drop_collection", (name,), named)
+
+    def command(self, command: str | Mapping[str, Any], value: Any = 1, **more: Any) -> Any:
+        return self._call(None, "command", (command, value), more)
+
+
 def _method(name: str) -> Callable[..., Any]:
-    def call(self: RemoteCollection, *arguments: Any, **named: Any) -> Any:
+    def call(self: Collection, *arguments: Any, **named: Any) -> Any:
         return self.database._call(self.name, name, arguments, named)
 
     call.__name__ = name
@@ -123,10 +153,10 @@ def _method(name: str) -> Callable[..., Any]:
     return call
 
 
-class RemoteCollection:
-    """Made by RemoteDatabase.collection()."""
+class Collection:
+    """Made by Documents.collection()."""
 
-    def __init__(self, database: RemoteDocuments, name: str) -> None:
+    def __init__(self, database: Documents[Any], name: str) -> None:
         check_name(name)
         self.database, self.name = database, name
 
@@ -134,7 +164,7 @@ class RemoteCollection:
         return f"<phantomdb collection {self.name!r}>"
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, RemoteCollection) and (self.database, self.name) == (other.database, other.name)
+        return isinstance(other, Collection) and (self.database, self.name) == (other.database, other.name)
 
     def __hash__(self) -> int:
         return hash(self.name)
@@ -146,39 +176,31 @@ class RemoteCollection:
     def full_name(self) -> str:
         return f"main.{self.name}"
 
+    def _insert(self, method: str, documents: Iterable[Any], arguments: Arguments, named: dict[str, Any]) -> Any:
+        source = self.database._source_of(named.pop("session", None))
+        return source.run(_insert, self.database._pool.tables, documents, self.name, method, arguments, named)
+
     def insert_one(self, document: Mapping[str, Any], *arguments: Any, **named: Any) -> Any:
         """Like insert_one() of phantomdb.open(): a document without _id gets one, also in the caller's object."""
-        return self.database._insert(self.name, "insert_one", [document], (document, *arguments), named)
+        return self._insert("insert_one", [document], (document, *arguments), named)
 
     def insert_many(self, documents: Iterable[Mapping[str, Any]], *arguments: Any, **named: Any) -> Any:
         items = documents if isinstance(documents, Mapping) else list(documents)
-        return self.database._insert(self.name, "insert_many", items, (items, *arguments), named)
+        return self._insert("insert_many", items, (items, *arguments), named)
 
     def bulk_write(self, requests: Sequence[Any], *arguments: Any, **named: Any) -> Any:
         added = [request._doc for request in requests if isinstance(request, InsertOne)]
-        return self.database._insert(self.name, "bulk_write", added, (requests, *arguments), named)
+        return self._insert("bulk_write", added, (requests, *arguments), named)
 
-    def find(self, *arguments: Any, **named: Any) -> RemoteCursor:
-        """A cursor; the arguments are PyMongo's: filter, projection, skip, limit, sort, hint, session, ..."""
-        return RemoteCursor(self, *arguments, **named)                       # type: ignore[arg-type]
+    def aggregate(self, pipeline: Pipeline, session: Any = None, **named: Any) -> Any:
+        """A cursor, like aggregate() of phantomdb.open(); a list if it is awaited."""
+        source, arguments = self.database._source_of(session), {**named, "pipeline": pipeline}
+        explain = partial(source.run, value_of, "explain", self.name, arguments)
+        return source.run(_call, self.name, "aggregate", (), arguments, explain)
 
-    def watch(self, pipeline: Sequence[Mapping[str, Any]] | None = None, full_document: str | None = None,
-              **named: Any) -> RemoteChangeStream:
-        """PyMongo's change events, from now on or after a resume token."""
-        return RemoteChangeStream(self.database._take(), self.name, pipeline=pipeline, full_document=full_document,
-                                  **named)
-
-    def aggregate(self, pipeline: Sequence[Mapping[str, Any]], session: Any = None, **named: Any) -> CommandCursor:
-        """A cursor, like aggregate() of phantomdb.open()."""
-        connection, arguments = self.database._connection_of(session), {**named, "pipeline": pipeline}
-        with refusing():
-            answer = connection.call("documents", self.name, "aggregate", (), arguments)
-        return CommandCursor(items_of(connection, answer), lambda: connection.call("explain", self.name, arguments)[1])
-
-    def index_information(self, *arguments: Any, **named: Any) -> dict[str, Any]:
+    def index_information(self, *arguments: Any, **named: Any) -> Any:
         """Like index_information() of phantomdb.open(): keys are pairs."""
-        indexes = self.database._call(self.name, "index_information", arguments, named)
-        return {name: {**index, "key": list(map(tuple, index["key"]))} for name, index in indexes.items()}
+        return self.database._source_of(named.pop("session", None)).run(_index_information, self.name, arguments, named)
 
     for _name in ("find_one", "count_documents", "estimated_document_count", "distinct", "replace_one",
                   "update_one", "update_many", "find_one_and_update", "find_one_and_replace", "find_one_and_delete",
@@ -188,33 +210,46 @@ class RemoteCollection:
     del _name
 
 
-def _is_refused_by_table(error: BulkWriteError) -> bool:
-    """Whether nothing was inserted because the target is a table, whose rows have no _id."""
-    details: Any = error.details
-    return not details["nInserted"] and all(
-        failure["code"] == InvalidIdField.number for failure in details["writeErrors"])
-
-
 class RemoteCursor(Cursor):
     """Like PyMongo's cursor: iterate over it once."""
 
-    def _spec(self) -> dict[str, Any]:
-        arguments = self._arguments
-        return {**{name: arguments[name] for name in ("filter", "projection", "let")}, "skip": self._skip,
-                "limit": self._limit, "sort": self._sort, "hint": self._hint, "max_time_ms": self._max_time_ms,
-                "collation": self._collation and dict(self._collation.document)}
+    def _ask(self, operation: Callable[..., Any], *call: str) -> Any:
+        collection: Any = self.collection
+        return collection.database._source_of(self._session).run(operation, *call, collection.name, {
+            **{name: self._arguments[name] for name in ("filter", "projection", "let")}, "skip": self._skip,
+            "limit": self._limit, "sort": self._sort, "hint": self._hint, "max_time_ms": self._max_time_ms,
+            "collation": self._collation and dict(self._collation.document)})
 
     def _few(self) -> None:
         """No shortcut here: the server picks its own."""
 
     def _run(self) -> Iterator[Document]:
-        collection: Any = self.collection
-        connection = collection.database._connection_of(self._session)
-        with refusing():
-            return items_of(connection, connection.call("find", collection.name, self._spec()))
+        documents: Iterator[Document] = self._ask(_find)
+        return documents
 
     def explain(self) -> Document:
-        collection: Any = self.collection
-        connection = collection.database._connection_of(self._session)
-        plan: Document = connection.call("explain", collection.name, self._spec())[1]
+        plan: Document = self._ask(value_of, "explain")
         return plan
+
+
+# -------------------------------------------------------------------- the blocking API
+
+class RemoteCollection(Collection):
+    def find(self, *arguments: Any, **named: Any) -> RemoteCursor:
+        """A cursor; the arguments are PyMongo's: filter, projection, skip, limit, sort, hint, session, ..."""
+        return RemoteCursor(self, *arguments, **named)                       # type: ignore[arg-type]
+
+    def watch(self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
+              ) -> RemoteChangeStream:
+        """PyMongo's change events, from now on or after a resume token."""
+        return RemoteChangeStream(self.database._pool,
+                                  EventFeed(self.name, pipeline=pipeline, full_document=full_document, **named))
+
+
+class RemoteDocuments(Documents[RemoteCollection]):
+    _collection = RemoteCollection
+
+    def watch(self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
+              ) -> RemoteChangeStream:
+        """PyMongo's change events of all collections, from now on or after a resume token."""
+        return RemoteChangeStream(self._pool, EventFeed(None, pipeline=pipeline, full_document=full_document, **named))

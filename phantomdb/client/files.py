@@ -1,6 +1,6 @@
 """COPY, import and export with the client's files, which travel to and from the server in pieces.
 
-    db.sql("COPY item FROM 'item.csv' (FORMAT csv)")        the file is the program's, as with phantomdb.open()
+    db.sql("DELETE FROM item; COPY item FROM 'item.csv' (FORMAT csv)")      the file is the program's, as with open()
     db.sql("COPY item TO ?", [file])
 """
 from __future__ import annotations
@@ -8,23 +8,28 @@ from __future__ import annotations
 import os
 import re
 import time
-from collections.abc import Callable, Mapping
-from contextlib import nullcontext
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from typing import IO, TYPE_CHECKING, Any, NamedTuple, TypeVar
 
-from phantomdb.core.query.result import Result
-from phantomdb.protocol.errors import ConnectionLost, FileLost
+from phantomdb.client.connection import Connection
+from phantomdb.client.texts import Effect, effects_of
+from phantomdb.core._ext.text import sql_text
+from phantomdb.core.errors import CorruptionError
+from phantomdb.protocol.answers import Copied, Done, Imported, Rows, Written
+from phantomdb.protocol.errors import AnswerLost, ConnectionLost, FileLost
 
 if TYPE_CHECKING:
-    from phantomdb.client.connection import ServerConnection
+    from phantomdb.core.query.transfer import importing
     from phantomdb.core.query.transfer.files import FileFormat
-    from phantomdb.core.query.transfer.importing import Done, Import
 
 T = TypeVar("T")
 PIECE_BYTES = 4 << 20
 TRIES = 5                                # when the server is lost meanwhile
-_COPY = re.compile(r"(?:\s|--[^\n]*\n|/\*.*?\*/)*copy\b", re.IGNORECASE | re.DOTALL)
+SCRIPTS_VERSION = 2                      # of the protocol: from then on there is the call "script"
+_COPY = re.compile(r"\bcopy\b", re.IGNORECASE)
 Report = Callable[[int], None]           # bytes so far
+File = str | IO[bytes]                   # a path, or an open file
 
 
 class Copy(NamedTuple):
@@ -37,11 +42,19 @@ class Copy(NamedTuple):
     is_read: bool
 
 
-def copy_of(text: str, parameters: Any) -> Copy | None:
-    """None for any other statement, and for a malformed COPY, which the server will report."""
-    if _COPY.match(text) is None:
+async def copy(connection: Connection, text: str, parameters: Any) -> Rows | None:
+    """Runs a text that has a COPY with a file of the program. None for any other, and for a malformed COPY, which the
+    server will report."""
+    if _COPY.search(text) is None or Effect.COPIES not in (effects := effects_of(text)):
         return None
-    from phantomdb.core._ext.text import sql_text
+    if connection.version >= SCRIPTS_VERSION and (paths := _paths_of(text)):
+        return await _run_script(connection, text, parameters, paths, is_alone=len(effects) == 1)
+    if len(effects) > 1 or (one := _copy_of(text, parameters)) is None:
+        return None
+    return Rows(None, None, None, "COPY", await _run_copy(connection, one), state=connection.session.reported)
+
+
+def _copy_of(text: str, parameters: Any) -> Copy | None:
     data, tokens = text.encode(), sql_text.tokens(text)
     words = [data[start:stop].upper() for _, start, stop in tokens]
     position = next((position for position, word in enumerate(words[:-1], 1) if word in (b"FROM", b"TO")
@@ -72,76 +85,148 @@ def copy_of(text: str, parameters: Any) -> Copy | None:
     return Copy(text, others, key, file, is_read)
 
 
-def run(connection: ServerConnection, copy: Copy) -> Result:
-    """Raises the errors of COPY."""
+async def _run_copy(connection: Connection, copy: Copy) -> int:
+    """Returns the number of rows. Raises the errors of COPY."""
     from phantomdb.core.query.transfer.export import appearing
-    from phantomdb.core.query.transfer.files import opened
     from phantomdb.frontends.sql.copy import check_file
-    path = os.fspath(copy.file) if isinstance(copy.file, str | os.PathLike) else None
-    if path is None:
-        check_file(copy.file)
+    file = os.fspath(copy.file) if isinstance(copy.file, os.PathLike) else copy.file
+    if not isinstance(file, str):
+        check_file(file)
+    call = "copy", copy.text, copy.parameters, copy.key
     if copy.is_read:
-        with nullcontext(copy.file) if path is None else opened(path) as file:
-            count = with_file(connection, file, lambda number: connection.call(
-                "copy", copy.text, copy.parameters, copy.key, number))[1]
-    else:
-        _, count, number = connection.call("copy", copy.text, copy.parameters, copy.key, None)
-        with nullcontext(copy.file) if path is None else appearing(path) as file:
-            download(connection, number, file)
-    return Result(tag="COPY", row_count=count)
+        answer = await with_upload(connection, [file], lambda number, _: connection.call(*call, number))
+        return Copied.of(answer).row_count
+    copied = Copied.of(await connection.call(*call, None))
+    with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
+        await _download(connection, copied.file, target)
+    return copied.row_count
 
 
-def with_file(connection: ServerConnection, file: IO[bytes], use: Callable[[int], T], report: Report | None = None
-              ) -> T:
-    """Uploads a file and passes its number to `use`. Retries if the server was lost meanwhile and the file is
-    seekable."""
-    start = file.tell() if file.seekable() else None
-    for left in reversed(range(TRIES)):
+# -------------------------------------------------------------------- paths in a text
+
+def _paths_of(text: str) -> list[tuple[str, bool]]:
+    """(path, whether it is read) of each COPY that names one. Raises SyntaxFailure."""
+    from phantomdb.frontends.sql.copy import paths_of
+    return paths_of(text)
+
+
+async def _run_script(connection: Connection, text: str, parameters: Any, paths: list[tuple[str, bool]], *,
+                      is_alone: bool) -> Rows:
+    """The files that the text reads are sent before it runs, and those that it writes are fetched afterwards."""
+    first_uses = dict(reversed(paths))
+    read = [path for path, is_read in reversed(first_uses.items()) if is_read]
+    written = list({path for path, is_read in paths if not is_read})
+
+    def run(number: int | None, sizes: list[int]) -> Awaitable[list[Any]]:
+        return connection.call("script", text, parameters, number, list(zip(read, sizes, strict=True)), written)
+
+    answer = Rows.of(await (with_upload(connection, read, run) if read else run(None, [])))
+    if written:
+        connection.learn(answer)
         try:
-            return use(_upload(connection, file, report))
-        except FileLost:
-            if start is None or not left:
-                raise ConnectionLost("the server was lost during the upload of a file, and nothing was done") from None
+            await _fetch_written(connection, written)
+        except (ConnectionLost, FileLost):
+            if is_alone:
+                raise ConnectionLost("the server was lost before the file had arrived") from None
+            raise AnswerLost("the text has run, but the server was lost before its files had arrived") from None
+    return answer
+
+
+async def _fetch_written(connection: Connection, paths: list[str]) -> None:
+    from phantomdb.core.query.transfer.export import appearing
+    written = Written.of(await connection.call("written"))
+    for path, size in written.sizes:
+        if path not in paths:
+            raise CorruptionError(f"the server has sent a file that the text does not name: {path}")
+        with appearing(path) as file:
+            while size:
+                data = Done.of(await connection.call("download", written.file, min(size, PIECE_BYTES))).value
+                await connection.driver.slowly(file.write, data)
+                size -= len(data)
+    await connection.call("download", written.file, 1)       # its end, at which the server drops it
+
+
+# -------------------------------------------------------------------- pieces
+
+async def with_upload(connection: Connection, files: Sequence[File], use: Callable[[int, list[int]], Awaitable[T]],
+                      report: Report | None = None) -> T:
+    """Uploads the files as one, and passes its number and their sizes to `use`. Starts again if the server was lost
+    meanwhile, and the files can be read again."""
+    starts = [(file, file.tell()) for file in files if not isinstance(file, str) and _is_seekable(file)]
+    is_repeatable = all(os.path.isfile(file) if isinstance(file, str) else _is_seekable(file) for file in files)
+    for _ in range(TRIES if is_repeatable else 1):
+        for file, start in starts:
             file.seek(start)
-    raise AssertionError
-
-
-def _upload(connection: ServerConnection, file: IO[bytes], report: Report | None) -> int:
-    number: int = connection.call("upload", None, file.read(PIECE_BYTES))[1]
-    sent = 0
-    while data := file.read(PIECE_BYTES):
-        connection.call("upload", number, data)
-        sent += len(data)
-        if report is not None:
-            report(sent)
-    return number
-
-
-def download(connection: ServerConnection, number: int, file: IO[bytes]) -> None:
-    data = b" " * PIECE_BYTES
-    while len(data) == PIECE_BYTES:
         try:
-            data = connection.call("download", number, PIECE_BYTES)[1]
+            return await use(*await _upload(connection, files, report))
+        except FileLost:
+            continue
+    raise ConnectionLost("the server was lost during the upload of a file, and nothing was done")
+
+
+def _is_seekable(file: IO[bytes]) -> bool:
+    return hasattr(file, "seekable") and file.seekable()
+
+
+def _opened(file: File) -> AbstractContextManager[IO[bytes]]:
+    from phantomdb.core.query.transfer.files import opened
+    return opened(file) if isinstance(file, str) else nullcontext(file)
+
+
+async def _upload(connection: Connection, files: Sequence[File], report: Report | None) -> tuple[int, list[int]]:
+    number, sizes = None, []
+    try:
+        for file in files:
+            with _opened(file) as source:
+                sizes.append(0)
+                while (data := await connection.driver.slowly(source.read, _piece_bytes(connection))) or number is None:
+                    number = Done.of(await connection.call("upload", number, data)).value
+                    sizes[-1] += len(data)
+                    if report is not None:
+                        report(sum(sizes))
+    except BaseException:
+        if number is not None:
+            connection.post("download", number, 1)           # at a file's end, this has the server drop it
+        raise
+    assert number is not None
+    return number, sizes
+
+
+def _piece_bytes(connection: Connection) -> int:
+    transport = connection.transport
+    return PIECE_BYTES if transport is None else min(PIECE_BYTES, transport.message_bytes_max // 2)
+
+
+async def _download(connection: Connection, number: int | None, file: IO[bytes]) -> None:
+    while True:
+        try:
+            data = Done.of(await connection.call("download", number, PIECE_BYTES)).value
         except FileLost:
             raise ConnectionLost("the server was lost before the file had arrived") from None
-        file.write(data)
+        await connection.driver.slowly(file.write, data)
+        if len(data) < PIECE_BYTES:
+            return
 
 
-def import_(connection: ServerConnection, file: IO[bytes], job: Import, report: Report) -> Done:
+# -------------------------------------------------------------------- import and export
+
+async def import_(connection: Connection, file: IO[bytes], job: importing.Import, report: Report | None = None
+                  ) -> importing.Done:
     """Like `phantomdb import`; sets job.name to the table's actual name."""
-    from phantomdb.core.query.transfer.importing import Done
+    from phantomdb.core.query.transfer import importing
     started = time.perf_counter()
     form = {name: getattr(job.form, name) for name in job.form.__slots__}
     sent = {name: getattr(job, name) for name in job.__slots__} | {
         "path": "", "form": form, "name": [job.name.schema, job.name.name]}
-    _, rows, refused, created, names, notes, preview = with_file(
-        connection, file, lambda number: connection.call("import", number, sent), report)
-    job.name = type(job.name)(*names)
-    return Done(rows, file.tell(), time.perf_counter() - started, refused, created, notes, preview)
+    answer: Any = Imported.of(await with_upload(connection, [file],
+                                                lambda number, _: connection.call("import", number, sent), report))
+    job.name = type(job.name)(*answer.table)
+    return importing.Done(answer.row_count, file.tell(), time.perf_counter() - started, answer.refused, answer.created,
+                          answer.notes, answer.shown)
 
 
-def export(connection: ServerConnection, what: str, file: IO[bytes], form: FileFormat) -> int:
+async def export(connection: Connection, what: str, file: IO[bytes], form: FileFormat) -> int:
     """Writes the rows of a table or a query, and returns their number."""
-    _, rows, number = connection.call("export", what, {name: getattr(form, name) for name in form.__slots__})
-    download(connection, number, file)
-    return int(rows)
+    copied = Copied.of(await connection.call("export", what, {name: getattr(form, name) for name in form.__slots__}))
+    await _download(connection, copied.file, file)
+    return copied.row_count

@@ -1,16 +1,22 @@
 """`db.kv` of a database in another process: ordered bytes to bytes."""
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Self
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, Self
 
-from phantomdb.client.pages import items_of
+from phantomdb.client import upkeep
+from phantomdb.client.connection import Connection
+from phantomdb.client.pages import Paged
+from phantomdb.client.pool import Pool
+from phantomdb.client.sources import Api, Only, Operation, Source, method
+from phantomdb.client.upkeep import value_of
+from phantomdb.core.errors import SnapshotClosed
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
-from phantomdb.core.errors import PhantomError, SnapshotClosed
 from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S
+from phantomdb.protocol.answers import Done
+from phantomdb.protocol.drivers import BLOCKING
 
-if TYPE_CHECKING:
-    from phantomdb.client.connection import ServerConnection
+Pair = tuple[bytes, bytes]
 
 
 def _bytes(value: Any) -> bytes:
@@ -22,97 +28,126 @@ def _bound(value: Any) -> bytes | None:
     return None if value is None else _bytes(value)
 
 
-class RemoteReader:
+async def get(connection: Connection, key: bytes) -> bytes | None:
+    value: bytes | None = Done.value_of(await connection.call(*connection.keys, "get", _bytes(key)))
+    return value
+
+
+async def multi_get(connection: Connection, keys: Iterable[bytes]) -> list[bytes | None]:
+    values: list[bytes | None] = await value_of(connection, *connection.keys, "multi_get", list(map(_bytes, keys)))
+    return values
+
+
+async def _pairs(connection: Connection, start: bytes | None, stop: bytes | None, reverse: bool, limit: int | None
+                 ) -> Paged[Any]:
+    answer = await connection.call(*connection.keys, "scan", _bound(start), _bound(stop), reverse, limit)
+    return Paged.of(connection, answer, lambda page: list(map(tuple, page)))
+
+
+async def scan(connection: Connection, start: bytes | None = None, stop: bytes | None = None, reverse: bool = False,
+               limit: int | None = None) -> Any:
+    """(key, value) in order, of one snapshot: an iterator, or a list if it is awaited."""
+    return await (await _pairs(connection, start, stop, reverse, limit)).as_suits(connection)
+
+
+async def range_scan(connection: Connection, start: bytes | None, count: int) -> list[Pair]:
+    """The first `count` pairs with key >= start."""
+    return await (await _pairs(connection, start, None, False, count)).listed(connection)
+
+
+async def put(connection: Connection, key: bytes, value: bytes) -> None:
+    await connection.call("kv", "put", _bytes(key), _bytes(value))
+
+
+async def delete(connection: Connection, key: bytes) -> None:
+    await connection.call("kv", "delete", _bytes(key))
+
+
+async def write(connection: Connection, pairs: Iterable[tuple[bytes, bytes | None]] | Mapping[bytes, bytes | None]
+                ) -> None:
+    items = pairs.items() if isinstance(pairs, Mapping) else pairs
+    await connection.call("kv", "write", [(_bytes(key), _bound(value)) for key, value in items])
+
+
+async def delete_range(connection: Connection, start: bytes | None = None, stop: bytes | None = None) -> None:
+    await connection.call("kv", "delete_range", _bound(start), _bound(stop))
+
+
+async def get_for_update(connection: Connection, key: bytes, *, timeout_s: float = LOCK_TIMEOUT_S) -> bytes | None:
+    """Only inside a transaction; like get_for_update() of phantomdb.open()."""
+    value: bytes | None = await value_of(connection, "kv", "get_for_update", _bytes(key), timeout_s)
+    return value
+
+
+class KeyReader(Api):
     """The read methods that `db.kv` and its snapshots share."""
 
-    def _ask(self, method: str, *arguments: Any) -> tuple[ServerConnection, list[Any]]:
-        """The connection that was asked, and the answer."""
-        raise NotImplementedError
+    get, multi_get, scan, range_scan = method(get), method(multi_get), method(scan), method(range_scan)
 
-    def get(self, key: bytes) -> bytes | None:
-        value: bytes | None = self._ask("get", _bytes(key))[1][1]
-        return value
 
-    def multi_get(self, keys: Iterable[bytes]) -> list[bytes | None]:
-        values: list[bytes | None] = self._ask("multi_get", list(map(_bytes, keys)))[1][1]
-        return values
+class KeyValue(KeyReader):
+    """`kv` of a transaction or of a database. Only a database passes its pool, for the connections of snapshots."""
 
-    def scan(self, start: bytes | None = None, stop: bytes | None = None, reverse: bool = False,
-             limit: int | None = None) -> Iterator[tuple[bytes, bytes]]:
-        """(key, value) in order, of one snapshot."""
-        return map(tuple, items_of(*self._ask("scan", _bound(start), _bound(stop), reverse, limit)))
+    def __init__(self, source: Source, pool: Pool | None = None) -> None:
+        self._source, self._pool = source, pool
 
-    def range_scan(self, start: bytes | None, count: int) -> list[tuple[bytes, bytes]]:
-        """The first `count` pairs with key >= start."""
-        return list(self.scan(start, None, False, count))
+    put, delete, write, delete_range = method(put), method(delete), method(write), method(delete_range)
+    get_for_update, compact = method(get_for_update), method(upkeep.compact)
+
+    def _snapshot(self, as_of: AsOf) -> Snapshot:
+        if self._pool is None:
+            raise AttributeError("a transaction already reads from a snapshot: use db.kv.snapshot() for another")
+        return Snapshot(self._pool, timestamp_of(as_of))
+
+
+class Snapshot(Only):
+    """The Source of a snapshot, which has its own connection."""
+
+    def __init__(self, pool: Pool, as_of: int) -> None:
+        self._pool, self.timestamp = pool, as_of
+
+    async def open(self) -> Self:
+        self.connection = connection = await self._pool.take()
+        try:
+            number, self.timestamp = await value_of(connection, "kv", "snapshot", self.timestamp)
+        except BaseException:
+            connection.close()
+            raise
+        connection.keys = "snapshot", number
+        return self
+
+    def apply(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        if not self.connection.is_open:
+            raise SnapshotClosed
+        return super().apply(operation, arguments, named)
+
+
+class _Container(KeyReader):
+    """What cannot be awaited."""
 
     def __contains__(self, key: bytes) -> bool:
         return self.get(key) is not None
 
-    def __iter__(self) -> Iterator[tuple[bytes, bytes]]:
-        return self.scan()
+    def __iter__(self) -> Iterator[Pair]:
+        pairs: Iterator[Pair] = self.scan()
+        return pairs
 
 
-class RemoteKeyValue(RemoteReader):
-    """`kv` of a transaction or of a database. Only a database passes `take`, which returns a connection for a
-    snapshot."""
-
-    def __init__(self, connection: Callable[[], ServerConnection], take: Callable[[], ServerConnection] | None = None
-                 ) -> None:
-        self._connection, self._take = connection, take
-
-    def _ask(self, method: str, *arguments: Any) -> tuple[ServerConnection, list[Any]]:
-        connection = self._connection()
-        return connection, connection.call("kv", method, *arguments)
-
-    def put(self, key: bytes, value: bytes) -> None:
-        self._ask("put", _bytes(key), _bytes(value))
-
-    def delete(self, key: bytes) -> None:
-        self._ask("delete", _bytes(key))
-
-    def write(self, pairs: Iterable[tuple[bytes, bytes | None]] | Mapping[bytes, bytes | None]) -> None:
-        items = pairs.items() if isinstance(pairs, Mapping) else pairs
-        self._ask("write", [(_bytes(key), _bound(value)) for key, value in items])
-
-    def delete_range(self, start: bytes | None = None, stop: bytes | None = None) -> None:
-        self._ask("delete_range", _bound(start), _bound(stop))
-
-    def get_for_update(self, key: bytes, *, timeout_s: float = LOCK_TIMEOUT_S) -> bytes | None:
-        """Only inside a transaction; like get_for_update() of phantomdb.open()."""
-        value: bytes | None = self._ask("get_for_update", _bytes(key), timeout_s)[1][1]
-        return value
-
+class RemoteKeyValue(KeyValue, _Container):
     def snapshot(self, as_of: AsOf = None) -> RemoteSnapshot:
         """The keyspace as of now, or as of an earlier moment inside the retention window."""
-        if self._take is None:
-            raise AttributeError("a transaction already reads from a snapshot: use db.kv.snapshot() for another")
-        return RemoteSnapshot(self._take(), timestamp_of(as_of))
-
-    def compact(self) -> None:
-        """Merges everything into the bottom level."""
-        self._connection().call("database", "compact")
+        return RemoteSnapshot(BLOCKING.finish(self._snapshot(as_of).open()))
 
 
-class RemoteSnapshot(RemoteReader):
-    """Made by RemoteKeyValue.snapshot(). It has its own connection."""
+class RemoteSnapshot(_Container):
+    """Made by RemoteKeyValue.snapshot()."""
 
-    def __init__(self, connection: ServerConnection, as_of: int) -> None:
-        self._own = connection
-        try:
-            self._number, self.timestamp = connection.call("kv", "snapshot", as_of)[1]
-        except PhantomError:
-            connection.close()
-            raise
-
-    def _ask(self, method: str, *arguments: Any) -> tuple[ServerConnection, list[Any]]:
-        if not self._own.is_open:
-            raise SnapshotClosed
-        return self._own, self._own.call("snapshot", self._number, method, *arguments)
+    def __init__(self, snapshot: Snapshot) -> None:
+        self._source, self._connection, self.timestamp = snapshot, snapshot.connection, snapshot.timestamp
 
     def close(self) -> None:
         """Lets compaction discard what only this snapshot could see. Closing twice is fine."""
-        self._own.close()
+        self._connection.close()
 
     def __enter__(self) -> Self:
         return self

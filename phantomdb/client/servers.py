@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterable
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.protocol.link import Link, link_to
-from phantomdb.protocol.servers import Servers, Target, target_of_url
+from phantomdb.protocol.link import Link
+from phantomdb.protocol.servers import Server, Servers, Target, target_of_url
 
 MEMORY = ":memory:"                      # prefix of the paths of in-memory databases
 # Host names, as programs pass them for other databases.
@@ -15,18 +15,20 @@ HOST = re.compile(r"localhost|[\w.-]+:\d+|\d+\.\d+\.\d+\.\d+|\[?[\da-f]*::[\da-f
 
 
 class FolderServer(Servers):
-    """A folder's server, which is looked up for each link and started if there is none."""
+    """A folder's server, which is started if there is none."""
 
     def __init__(self, folder: str) -> None:
         from phantomdb.client.folder import SharedFolder
         super().__init__([])
         self.folder = SharedFolder(folder)
 
-    def link(self) -> Link:
-        return link_to(self.folder.server())
+    def find(self) -> None:
+        """Raises the errors of open()."""
+        self._servers = [Server(self.folder.server())]
 
-    def avoid(self, link: Link) -> None:
-        pass
+    def link(self) -> Link:
+        self.find()
+        return super().link()
 
     def learn(self, nodes: Iterable[tuple[str, str | None]]) -> None:
         pass

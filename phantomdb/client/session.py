@@ -1,32 +1,31 @@
 """A session of a shared database, for phantomdb.dbapi: statements one after the other, in a transaction or without."""
 from __future__ import annotations
 
-import re
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from collections.abc import Sequence
 
-from phantomdb.client.database import QueryMethods
+from phantomdb.client import statements
+from phantomdb.client.api import QueryMethods
+from phantomdb.client.pool import Pool
+from phantomdb.client.sources import Only
+from phantomdb.client.statements import Parameters
+from phantomdb.client.states import BLOCK, NONE
+from phantomdb.client.texts import Effect, effects_of
+from phantomdb.client.upkeep import value_of
 from phantomdb.core.query.errors import TransactionAborted
-
-if TYPE_CHECKING:
-    from phantomdb.client.connection import ServerConnection, Connections
-    from phantomdb.core.query.result import Result
-    from phantomdb.core.storage.transactions import Isolation
-
-_END = re.compile(r"\s*(rollback\s*(work|transaction)?|abort|commit|end)\s*;?\s*$", re.IGNORECASE)
+from phantomdb.core.query.result import Result
+from phantomdb.core.storage.transactions import Isolation
 
 
 class RemoteSession(QueryMethods):
-    """It has its own connection until close()."""
+    """It has its own connection until close(), which also closes the pool. The pool's driver must give results."""
 
-    def __init__(self, connections: Connections, isolation: Isolation) -> None:
-        self._connections, self._own, self.name = connections, connections.take(), connections.target.database
+    def __init__(self, pool: Pool, isolation: Isolation) -> None:
+        self._pool, self.name = pool, pool.target.database
+        self._own = pool.driver.finish(pool.take())
+        self._source, self._state = Only(self._own), self._own.session
         self._is_given_up = False                        # the transaction is over, but the program has yet to roll back
-        self._own.isolation = isolation
-        self._own.call("isolation", isolation)
-
-    def _connection(self) -> ServerConnection:
-        return self._own
+        self._state.isolation = isolation
+        self._source.run(value_of, "isolation", isolation)
 
     @property
     def session(self) -> RemoteSession:
@@ -34,12 +33,12 @@ class RemoteSession(QueryMethods):
 
     @property
     def in_transaction(self) -> bool:
-        return self._is_given_up or self._own.state & 3 > 0
+        return self._is_given_up or self._state.transaction is not NONE
 
     @property
     def is_failed(self) -> bool:
         """Whether a statement has failed in the transaction, so that it can only be rolled back."""
-        return self._is_given_up or self._own.state & 3 > 1
+        return self._is_given_up or self._state.transaction not in (NONE, BLOCK)
 
     @is_failed.setter
     def is_failed(self, is_given_up: bool) -> None:
@@ -52,35 +51,36 @@ class RemoteSession(QueryMethods):
 
     @property
     def is_open(self) -> bool:
-        return self._own.is_open
+        is_open: bool = self._own.is_open
+        return is_open
 
     @property
     def notices(self) -> Sequence[str]:
         """The notices of the last statement."""
-        return self._own.notices
+        notices: Sequence[str] = self._own.notices
+        return notices
 
-    def execute(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
+    def execute(self, text: str, parameters: Parameters = ()) -> Result:
         if self._is_given_up:
-            if _END.match(text) is None:
+            if effects_of(text) not in ([Effect.COMMITS], [Effect.ROLLS_BACK]):
                 raise TransactionAborted
-            self._is_given_up = False
-        return self.sql(text, parameters)
+            self.rollback()
+            return Result(tag="ROLLBACK")
+        result: Result = self._source.run(statements.sql, text, parameters)
+        return result
 
-    def execute_many(self, text: str, rows: Sequence[Sequence[Any] | Mapping[str, Any]]) -> int:
+    def execute_many(self, text: str, rows: Sequence[Parameters]) -> int:
         if self._is_given_up:
             raise TransactionAborted
-        count: int = self._own.call("many", text, rows)[1]
+        count: int = self._source.run(statements.many, text, rows)
         return count
 
     def begin(self) -> None:
         self.sql("BEGIN")
 
     def commit(self) -> None:
-        """A failed transaction is rolled back instead, as in PostgreSQL."""
-        if self._is_given_up:
-            self.rollback()
-        else:
-            self.sql("COMMIT")
+        """A failed transaction is rolled back instead, as in PostgreSQL; a lost one raises TransactionLost."""
+        self.execute("COMMIT")
 
     def rollback(self) -> None:
         self._is_given_up = False
@@ -90,7 +90,10 @@ class RemoteSession(QueryMethods):
     def interrupt(self) -> None:
         self._own.interrupt()
 
+    def hang_up(self) -> None:
+        """Like close(), without any waiting."""
+        self._pool.hang_up()
+
     def close(self) -> None:
         """The server rolls back what is open."""
-        self._own.close()
-        self._connections.close()
+        self._pool.driver.finish(self._pool.close())

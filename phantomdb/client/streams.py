@@ -3,15 +3,21 @@ So a slow client delays no one, and its next item covers all that happened meanw
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Mapping
-from types import SimpleNamespace, TracebackType
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from types import SimpleNamespace
 from typing import Any, Generic, Self, TypeVar
 
-from phantomdb.client.connection import LOSSES_MAX, ServerConnection
+from phantomdb.client.connection import LOSSES_MAX, Connection
+from phantomdb.client.pool import Pool
+from phantomdb.client.sources import Only
+from phantomdb.client.upkeep import value_of
 from phantomdb.core.query.live import LiveUpdate, RowStep
 from phantomdb.core.resource import Resource
 from phantomdb.core.storage.feed import Batch, Change
 from phantomdb.core.tables.changes import RowBatch, RowChange
+from phantomdb.core.values import Type
+from phantomdb.protocol.answers import Item, Subscribed
+from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.protocol.types import type_of_wire
 
@@ -20,141 +26,222 @@ WAIT_S = 30.0                            # the longest wait of one request, whic
 AWAIT_S = 1.0                            # try_next() without max_await_time_ms
 
 
-class RemoteSubscription(Resource, Generic[T]):
-    """Like the subscriptions of open(): iterate over it, or call next(). `read` decodes an item. It resumes after the
-    server was lost or Ctrl-C has ended next(): `since` is the position of the argument that names the commit to resume
-    after. Without `since` it starts over, as a live query does."""
+class Feed(Generic[T]):
+    """A subscription, which resumes after the server was lost or a wait was interrupted. Iterating over it ends after
+    `timeout_s` without an item."""
 
-    def __init__(self, connection: ServerConnection, kind: str, arguments: tuple[Any, ...], read: Callable[[Any], T],
-                 timeout_s: float | None = None, since: int | None = None) -> None:
-        self._connection, self._read, self._timeout_s = connection, read, timeout_s
-        self._kind, self._arguments, self._since = kind, list(arguments), since
-        self._number: int | None = None                      # at the server
+    connection: Connection
+    position: Any = None                 # what to resume after; each kind says where its arguments have it
+
+    def __init__(self, timeout_s: float | None = None) -> None:
+        self.timeout_s = timeout_s
         self.is_closed = False
+        self._number: int | None = None                      # at the server
+
+    async def subscribe(self, connection: Connection) -> int:
+        """Begins at the server, after `position`; returns the subscription's number."""
+        raise NotImplementedError
+
+    def read(self, item: Any) -> T:
+        """Decodes an item, and moves `position` past it."""
+        raise NotImplementedError
+
+    async def open(self, pool: Pool) -> Self:
+        self.connection = await pool.take()
         try:
-            if since is not None and self._arguments[since] is None:
-                self._arguments[since] = connection.call("timestamp")[1]
-            self._subscribe()
+            self._number = await self.subscribe(self.connection)
         except BaseException:
-            connection.close()
+            self.close()
             raise
+        return self
 
-    def _subscribe(self) -> None:
-        _, self._number, self._about = self._connection.call("subscribe", self._kind, *self._arguments)
-        if self._kind == "live":
-            self.names: tuple[str, ...] = tuple(self._about[0])
-            self.types = tuple(map(type_of_wire, self._about[1]))
-
-    def next(self, timeout_s: float | None = None) -> T | None:
+    async def next(self, connection: Connection, timeout_s: float | None) -> T | None:
         """Waits for the next item. None: the time is up, or the subscription was closed."""
         deadline = None if timeout_s is None else time.monotonic() + timeout_s
-        losses = 0
         while not self.is_closed:
-            left_s = WAIT_S if deadline is None else min(WAIT_S, max(deadline - time.monotonic(), 0.0))
-            try:
-                if self._number is None:
-                    self._subscribe()
-                _, item, is_over = self._connection.call("item", self._number, left_s)
-            except ConnectionLost:
-                losses += 1
-                if not self._connection.is_open:             # closed by another thread
-                    return None
-                if losses == LOSSES_MAX:
-                    raise
-                self._subscribe()
-                continue
-            except BaseException:
-                if self._connection.was_interrupted:         # an item in flight is lost
-                    self._number = None
-                raise
-            if is_over:
+            answer = await self._item(connection, deadline)
+            if answer.is_last:
                 self.close()
-            if item is not None:
-                if self._since is not None:
-                    self._arguments[self._since] = item[0]
-                return self._read(item)
+            if answer.item is not None:
+                return self.read(answer.item)
+            if answer.position is not None:                  # or a quiet table's last change would become too old
+                self.position = answer.position
             if deadline is not None and time.monotonic() >= deadline:
                 break
         return None
+
+    async def _item(self, connection: Connection, deadline: float | None) -> Item:
+        for left in reversed(range(LOSSES_MAX)):
+            number, self._number = self._number, None        # after an error, an item may be lost in flight
+            is_waiting = False
+            try:
+                if number is None:
+                    number = await self.subscribe(connection)
+                is_waiting = True
+                left_s = WAIT_S if deadline is None else min(WAIT_S, max(deadline - time.monotonic(), 0.0))
+                answer = Item.of(await connection.call("item", number, left_s))
+            except ConnectionLost:
+                if not connection.is_open:                   # closed by another thread
+                    return Item(None, True)
+                if not (left and is_waiting):                # subscribing has waited for a server long enough
+                    raise
+            except Exception:
+                if not connection.was_interrupted:           # the server has answered, and has it still
+                    self._number = number
+                raise
+            else:
+                self._number = number
+                return answer
+        raise AssertionError
+
+    def close(self) -> None:
+        """Any thread may call this; a waiting next() returns None."""
+        self.is_closed = True
+        self.connection.close()
+
+
+class LiveFeed(Feed[LiveUpdate]):
+    """It has no position: it starts over with the whole result."""
+
+    names: tuple[str, ...] = ()
+    types: tuple[Type, ...] = ()
+
+    def __init__(self, text: str, parameters: Sequence[Any] | Mapping[str, Any]) -> None:
+        super().__init__()
+        self._arguments = text, parameters
+
+    async def subscribe(self, connection: Connection) -> int:
+        answer = Subscribed.of(await connection.call("subscribe", "live", *self._arguments))
+        names, types = answer.about
+        self.names, self.types = tuple(names), tuple(map(type_of_wire, types))
+        return answer.subscription
+
+    def read(self, item: Any) -> LiveUpdate:
+        return live_update_of(item)
+
+
+class CommitFeed(Feed[T]):
+    """Its position is the timestamp of a commit, and the last of its arguments."""
+
+    def __init__(self, call: tuple[Any, ...], since: int | None, batch_of: Callable[[Any], T], timeout_s: float | None
+                 ) -> None:
+        super().__init__(timeout_s)
+        self._call, self.position, self._batch_of = call, since, batch_of
+
+    async def subscribe(self, connection: Connection) -> int:
+        if self.position is None:
+            self.position = await value_of(connection, "timestamp")
+        return Subscribed.of(await connection.call("subscribe", *self._call, self.position)).subscription
+
+    def read(self, item: Any) -> T:
+        self.position, *_ = item
+        return self._batch_of(item)
+
+
+def keys_feed(since: int | None, timeout_s: float | None) -> CommitFeed[Batch]:
+    return CommitFeed(("watch",), since, batch_of, timeout_s)
+
+
+def rows_feed(tables: Iterable[str] | None, since: int | None, timeout_s: float | None) -> CommitFeed[RowBatch]:
+    return CommitFeed(("changes", None if tables is None else list(tables)), since, row_batch_of, timeout_s)
+
+
+class EventFeed(Feed[dict[str, Any]]):
+    """PyMongo's change events of a collection, or of all. Its position is a resume token."""
+
+    def __init__(self, collection: str | None, *, session: object = None, max_await_time_ms: int | None = None,
+                 **named: Any) -> None:
+        super().__init__()
+        self.await_s = AWAIT_S if max_await_time_ms is None else max_await_time_ms / 1000
+        self._collection = collection
+        self._named = {name: value for name, value in named.items() if value is not None}
+
+    async def subscribe(self, connection: Connection) -> int:
+        named = self._named
+        if self.position is not None:
+            named = {**named, "resume_after": self.position}
+            for start in ("start_after", "start_at_operation_time"):
+                named.pop(start, None)
+        answer = Subscribed.of(await connection.call("subscribe", "documents", self._collection, named))
+        self.position = answer.about
+        return answer.subscription
+
+    def read(self, item: Any) -> dict[str, Any]:
+        event: dict[str, Any]
+        event, self.position = item
+        return event
+
+
+class _Blocking(Resource, Generic[T]):
+    """What the blocking subscriptions share. phantomdb.aio.each() takes over their feed."""
+
+    def __init__(self, pool: Pool, feed: Feed[T]) -> None:
+        self._feed = BLOCKING.finish(feed.open(pool))
+
+    def _next(self, timeout_s: float | None) -> T | None:
+        item: T | None = Only(self._feed.connection).run(self._feed.next, timeout_s)
+        return item
 
     def __iter__(self) -> Iterator[T]:
         return self
 
     def __next__(self) -> T:
-        if (item := self.next(self._timeout_s)) is None:
+        if (item := self._next(self._feed.timeout_s)) is None:
             raise StopIteration
         return item
 
     def close(self) -> None:
-        """Any thread may call this; a waiting next() returns None."""
-        self.is_closed = True
-        self._connection.close()
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
-                 traceback: TracebackType | None) -> None:
-        self.close()
-
-
-class RemoteChangeStream:
-    """Like PyMongo's ChangeStream: iterating waits for events, try_next() only briefly. `collection` None means all
-    collections."""
-
-    def __init__(self, connection: ServerConnection, collection: str | None, *, session: object = None,
-                 max_await_time_ms: int | None = None, **named: Any) -> None:
-        self._await_s = AWAIT_S if max_await_time_ms is None else max_await_time_ms / 1000
-        self._named = {name: value for name, value in named.items() if value is not None}
-        self._events: RemoteSubscription[list[Any]] = RemoteSubscription(
-            connection, "documents", (collection, self._named), list)
-        for start in ("start_after", "start_at_operation_time"):
-            self._named.pop(start, None)
-        self._named["resume_after"] = self._events._about    # for when the server is lost
-
-    @property
-    def resume_token(self) -> Mapping[str, Any]:
-        """The token for `resume_after`, to continue after the last returned event."""
-        token: Mapping[str, Any] = self._named["resume_after"]
-        return token
-
-    @property
-    def alive(self) -> bool:
-        return not self._events.is_closed
-
-    def _poll(self, timeout_s: float | None) -> dict[str, Any] | None:
-        """The next event, or None after the timeout."""
-        item = self._events.next(timeout_s)
-        if item is None:
-            return None
-        event: dict[str, Any] = item[0]
-        self._named["resume_after"] = item[1]
-        return event
-
-    def next(self) -> dict[str, Any]:
-        """Waits for the next event. Raises StopIteration if the stream was closed or the collection is gone."""
-        if (event := self._poll(None)) is None:
-            raise StopIteration
-        return event
-
-    def __next__(self) -> dict[str, Any]:
-        return self.next()
-
-    def __iter__(self) -> Self:
-        return self
-
-    def try_next(self) -> dict[str, Any] | None:
-        """The next event, or None when there is none within max_await_time_ms."""
-        return self._poll(self._await_s)
-
-    def close(self) -> None:
-        self._events.close()
+        """Any thread may call this; it ends a wait."""
+        self._feed.close()
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_error: object) -> None:
         self.close()
+
+
+class RemoteSubscription(_Blocking[T]):
+    """Like the subscriptions of open(): iterate over it, or call next()."""
+
+    def __init__(self, pool: Pool, feed: Feed[T]) -> None:
+        super().__init__(pool, feed)
+        if isinstance(feed, LiveFeed):
+            self.names, self.types = feed.names, feed.types
+
+    @property
+    def is_closed(self) -> bool:
+        return self._feed.is_closed
+
+    def next(self, timeout_s: float | None = None) -> T | None:
+        """Waits for the next item. None: the time is up, or the subscription was closed."""
+        return self._next(timeout_s)
+
+
+class RemoteChangeStream(_Blocking[dict[str, Any]]):
+    """Like PyMongo's ChangeStream: iterating waits for events, try_next() only briefly."""
+
+    def __init__(self, pool: Pool, feed: EventFeed) -> None:
+        super().__init__(pool, feed)
+        self._await_s = feed.await_s
+
+    @property
+    def resume_token(self) -> Mapping[str, Any]:
+        """The token for `resume_after`, to continue after the last returned event."""
+        token: Mapping[str, Any] = self._feed.position
+        return token
+
+    @property
+    def alive(self) -> bool:
+        return not self._feed.is_closed
+
+    def next(self) -> dict[str, Any]:
+        """Waits for the next event. Raises StopIteration if the stream was closed or the collection is gone."""
+        return self.__next__()
+
+    def try_next(self) -> dict[str, Any] | None:
+        """The next event, or None when there is none within max_await_time_ms."""
+        return self._next(self._await_s)
 
 
 def batch_of(message: list[Any]) -> Batch:

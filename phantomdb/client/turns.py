@@ -1,4 +1,4 @@
-"""Transactions that keep conflicting take turns instead.
+"""The attempts of run(). Transactions that keep conflicting take turns instead.
 
     run(move) --> conflict --> run(move) with its turn: all programs that call `move` go through one lock of the server
 
@@ -7,12 +7,15 @@ A function that has had no conflict takes no lock, and runs concurrently with al
 from __future__ import annotations
 
 import hashlib
+import time
 from collections.abc import Callable
 from typing import Any
 
 from phantomdb.core.bounded import Bounded
+from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.transactions import HOLD_MAX_S, name_of
 
+RUN_TIMEOUT_S = 30.0
 TURNS = 1000                             # calls that take turns after a conflict; then it runs without again
 FUNCTIONS_MAX = 10_000
 
@@ -21,23 +24,33 @@ class Turns:
     """One client's record of which functions take turns."""
 
     def __init__(self) -> None:
-        self._left: Bounded[str, int] = Bounded(FUNCTIONS_MAX)
-        self._slow: set[str] = set()                         # others must not wait for these
+        self.left: Bounded[str, int] = Bounded(FUNCTIONS_MAX)
+        self.slow: set[str] = set()                          # others must not wait for these
 
-    def number(self, function: Callable[..., Any], *, has_failed: bool) -> int | None:
-        """The number of the lock that the function's next attempt must take; None if it needs none."""
-        name = name_of(function)
-        left = TURNS if has_failed else self._left.get(name, 0)
+
+class Attempts:
+    """Of one call of run(). As a context manager around an attempt, it swallows a conflict while there is time."""
+
+    def __init__(self, turns: Turns, function: Callable[..., Any], timeout_s: float) -> None:
+        self._turns, self._name, self._deadline_s = turns, name_of(function), time.monotonic() + timeout_s
+        self._has_failed = False
+
+    def turn(self) -> tuple[int | None, bool]:
+        """For the next "begin": the number of the lock that it must take, if any, and whether others may have to wait
+        for the end of its transaction."""
+        left = TURNS if self._has_failed else self._turns.left.get(self._name, 0)
         if not left:
-            return None
-        self._left.put(name, left - 1)
-        return int.from_bytes(hashlib.blake2b(name.encode(), digest_size=8).digest(), "big", signed=True)
+            return None, False
+        self._turns.left.put(self._name, left - 1)
+        digest = hashlib.blake2b(self._name.encode(), digest_size=8).digest()
+        return int.from_bytes(digest, "big", signed=True), self._name not in self._turns.slow
 
-    def note(self, function: Callable[..., Any], took_s: float) -> None:
-        """Record how long the function ran."""
-        if took_s > HOLD_MAX_S:
-            self._slow.add(name_of(function))
+    def __enter__(self) -> None:
+        self._began_s = time.monotonic()
 
-    def may_hold(self, function: Callable[..., Any]) -> bool:
-        """Whether others may have to wait for the end of its transaction."""
-        return name_of(function) not in self._slow
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
+        now_s = time.monotonic()
+        if now_s - self._began_s > HOLD_MAX_S:
+            self._turns.slow.add(self._name)
+        self._has_failed = True
+        return isinstance(error, RetryableConflict) and now_s < self._deadline_s

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from enum import IntFlag
+from operator import itemgetter
 from typing import Any, ClassVar, Self
 
 from msgspec import Struct
 from msgspec.structs import astuple
 
-VERSION = 1                              # of the protocol
+VERSION = 2                              # of the protocol
 MESSAGE_BYTES_MAX = 256 << 20            # of a call
 
 Wire = tuple[Any, ...]                   # an answer without the number of its call: the status and the fields
@@ -54,6 +55,25 @@ class Done(Answer):
     status = "done"
     value: Any = None
 
+    value_of = staticmethod(itemgetter(2))                   # of(message).value, in a tenth of the time
+
+
+class Welcome(Struct):
+    """The value of the answer to "hello", which is a map."""
+
+    version: int
+    server: str = ""
+    role: str = ""
+    nodes: Sequence[tuple[str, str | None]] = ()             # of a cluster: host:port and public key
+    address: str | None = None           # this node's, as `nodes` has it
+    down: Sequence[str] = ()             # the nodes that do not answer this leader
+    message_bytes_max: int = MESSAGE_BYTES_MAX
+
+    @classmethod
+    def of(cls, value: dict[str, Any]) -> Self:
+        """Fields of a newer server are left out."""
+        return cls(**{name: value[name] for name in cls.__struct_fields__ if name in value})
+
 
 class Rows(Answer):
     """The result of a statement."""
@@ -73,6 +93,10 @@ class Rows(Answer):
     def wire(self) -> Wire:
         fields = astuple(self)
         return "rows", *(fields[:-1] if self.settings is None else fields)
+
+    @staticmethod
+    def of(message: Sequence[Any]) -> Rows:                  # every statement pays for this, so it looks nothing up
+        return Rows(*message[2:12])
 
 
 class Documents(Answer):
@@ -98,11 +122,16 @@ class Subscribed(Answer):
 
 
 class Item(Answer):
-    """Of a subscription. `item` is None if none came in time."""
+    """Of a subscription. `item` is None if none came in time; `position` is then where to resume without a gap."""
 
     status = "item"
     item: Any
     is_last: bool
+    position: Any = None                 # since version 2
+
+    def wire(self) -> Wire:
+        fields = astuple(self)
+        return "item", *(fields[:-1] if self.position is None else fields)
 
 
 class Copied(Answer):
@@ -111,6 +140,14 @@ class Copied(Answer):
     status = "done"
     row_count: int
     file: int | None
+
+
+class Written(Answer):
+    """The files that the last "script" has written, one after the other in `file`."""
+
+    status = "done"
+    file: int
+    sizes: list[tuple[str, int]]         # path and bytes of each
 
 
 class Imported(Answer):

@@ -13,8 +13,11 @@ from phantomdb.core.errors import NotLeader, PhantomError, RetryableConflict
 __all__ = ["AnswerLost", "CommitUnknown", "ConnectionLost", "FileLost", "NodeRemoved", "NotLeader", "NotSendable",
            "NumberTaken", "Overloaded", "TransactionLost", "Unauthorized", "described", "error_of"]
 
-# The fields of SQL errors. Document errors have `details` instead: what a MongoDB server would have answered.
-_DETAILS = ("position", "table", "column", "constraint", "detail", "errno", "leader")
+# An error's fields travel under their own names, whichever it has. These are None where they are not sent.
+_FIELDS = ("path", "offset", "errno", "leader")
+_FIELDS_OF_SQL = ("position", "table", "column", "constraint", "detail")
+# These have other meanings. Document errors have `details`: what a MongoDB server would have answered.
+_NO_FIELDS = frozenset(("code", "message", "number", "name", "code_name", "details", "state", "is_placed"))
 # Mistakes in arguments are Python's own errors.
 _PYTHON: dict[str, type[Exception]] = {
     error.__name__: error for error in (TypeError, ValueError, OverflowError, NotImplementedError, LookupError,
@@ -94,7 +97,8 @@ def described(error: BaseException) -> dict[str, Any]:
         message |= {"code": getattr(error, "phantom_code", error.code), "retry": error.retry}
         if sqlstate := getattr(error, "sqlstate", None):
             message["sqlstate"] = sqlstate
-        message |= {name: value for name in _DETAILS if (value := getattr(error, name, None)) is not None}
+        message |= {name: value for name in (*_FIELDS_OF_SQL, *_FIELDS, *vars(error))
+                    if _is_field(name) and isinstance(value := getattr(error, name, None), str | int | float)}
         if number := getattr(error, "number", None):
             message |= {"number": number, "name": getattr(error, "code_name", ""),
                         "details": getattr(error, "details", None)}
@@ -108,6 +112,10 @@ def described(error: BaseException) -> dict[str, Any]:
     return message
 
 
+def _is_field(name: str) -> bool:
+    return name not in _NO_FIELDS and not name.startswith("_")
+
+
 def error_of(message: dict[str, Any]) -> Exception:
     """The exception for a server's error message."""
     code, text = message["code"], message["message"]
@@ -116,7 +124,8 @@ def error_of(message: dict[str, Any]) -> Exception:
     if code.startswith("pymongo."):
         return _of_pymongo(code.removeprefix("pymongo."), text, message.get("details"))
     kind = _classes().get(code, PhantomError)
-    error = kind.__new__(kind)
+    new: Any = OSError.__new__ if issubclass(kind, OSError) else Exception.__new__   # MemoryError's refuses subclasses
+    error: PhantomError = new(kind)
     if kind is PhantomError:                                 # a code of a newer server
         error.code = code                                    # type: ignore[misc]
     if "number" in message:
@@ -126,13 +135,13 @@ def error_of(message: dict[str, Any]) -> Exception:
             error.number, error.code_name = message["number"], message["name"]           # type: ignore[attr-defined]
     else:
         Exception.__init__(error, text)
-    for name in ("path", "offset", *_DETAILS):
-        if name not in ("detail", "position", "table", "column", "constraint") or hasattr(kind, "sqlstate"):
-            setattr(error, name, message.get(name))
-    if not hasattr(kind, "sqlstate") and "sqlstate" in message:
-        error.sqlstate = message["sqlstate"]                 # type: ignore[attr-defined]
-    elif hasattr(kind, "sqlstate"):
-        error.is_placed = True                               # type: ignore[attr-defined]
+    fields = {name: message.get(name) for name in _FIELDS}
+    if hasattr(kind, "sqlstate"):
+        fields |= dict.fromkeys(_FIELDS_OF_SQL) | {"is_placed": True}
+    fields |= {name: value for name, value in message.items()
+               if _is_field(name) and isinstance(getattr(kind, name, None), str | int | None)}
+    for name, value in fields.items():
+        setattr(error, name, value)
     return error
 
 

@@ -51,5 +51,5 @@ def ask_once(target: Target, what: str, *arguments: Any, is_patient: bool = Fals
         if error.leader:
             target.servers.go_to(error.leader)
         else:
-            target.servers.avoid(link)
+            target.servers.avoid(link.address)
     raise error

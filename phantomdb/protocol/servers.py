@@ -14,7 +14,7 @@ from urllib.parse import SplitResult, parse_qsl, unquote, urlsplit
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.errors import ConnectionLost
-from phantomdb.protocol.link import Link, link_to
+from phantomdb.protocol.link import Link
 from phantomdb.protocol.sockets import Address, shown
 
 PORT = 8643
@@ -41,6 +41,10 @@ class Servers:
     def addresses(self) -> list[Address]:
         return [server.address for server in self._servers]
 
+    def in_order(self) -> list[Server]:
+        with self._mutex:
+            return list(self._servers)
+
     def forked(self) -> None:
         """In a child made by fork: a thread of the parent may have held the mutex."""
         self._mutex = threading.Lock()
@@ -48,43 +52,42 @@ class Servers:
     def link(self) -> Link:
         """A link to the first server that answers. Raises ConnectionLost if none does; any other error, such as
         Unauthorized, ends the search."""
-        with self._mutex:
-            servers = list(self._servers)
         errors: list[ConnectionLost] = []
-        for server in servers:
+        for server in self.in_order():
             try:
-                link = link_to(server.address, server.key)
+                link = Link(server.address, server.key)
             except ConnectionLost as error:
                 errors.append(error)
                 continue
-            self._prefer(server)
+            self.prefer(server)
             return link
         raise errors[0] if len(errors) == 1 else ConnectionLost("; ".join(map(str, errors)))
 
-    def _prefer(self, server: Server) -> None:
+    def prefer(self, server: Server) -> None:
+        """Try this one first, because it has answered."""
         with self._mutex:
             if server in self._servers and self._servers[0] is not server:
                 self._servers.remove(server)
                 self._servers.insert(0, server)
 
-    def avoid(self, link: Link) -> None:
-        """Try this link's server last, because it was lost or knows no leader."""
+    def avoid(self, address: Address) -> None:
+        """Try this server last, because it was lost or knows no leader."""
         with self._mutex:
             first = self._servers[0]
-            if len(self._servers) > 1 and first.address == link.address:
+            if len(self._servers) > 1 and first.address == address:
                 self._servers.append(self._servers.pop(0))
 
     def learn(self, nodes: Iterable[tuple[str, str | None]]) -> None:
         """Append the nodes that a server reports, as (host:port, key); None means the same key as that server's."""
         for address, key in nodes:
-            host_port = _host(address)
+            host_port = host_of(address)
             with self._mutex:
                 if all(server.address != host_port for server in self._servers):
                     self._servers.append(Server(host_port, self._servers[0].key if key is None else _key(key)))
 
-    def go_to(self, address: str) -> None:
+    def go_to(self, address: str) -> Server:
         """Try this host:port first, because a server has named it."""
-        host, port = _host(address)
+        host, port = host_of(address)
         with self._mutex:
             leader = next((server for server in self._servers if server.address == (host, port)), None)
             if leader is None:
@@ -92,6 +95,7 @@ class Servers:
             else:
                 self._servers.remove(leader)
             self._servers.insert(0, leader)
+        return leader
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,7 +127,7 @@ def target_of_url(text: str, *, key: str = "", database: str | None = None) -> T
     if parts.scheme != "phantomdb" or not hosts or ":" in user:
         raise InvalidArgument(f"{without_key(text)} is not a server's address: phantomdb://[KEY@]host[:port][/name]; "
                               "a folder is given as it is, without ://")
-    addresses = [_host(host) for host in hosts.split(",")]
+    addresses = [host_of(host) for host in hosts.split(",")]
     options, keys = _options(parts.query)
     if len(keys) not in (0, 1, len(addresses)):
         raise InvalidArgument(f"server= has {len(keys)} keys for {len(addresses)} servers: give one, or one each")
@@ -144,7 +148,7 @@ def with_address(url: SplitResult, address: str) -> str:
     return url._replace(netloc=f"{user}{mark}{address}").geturl()
 
 
-def _host(text: str) -> tuple[str, int]:
+def host_of(text: str) -> tuple[str, int]:
     """Parse host, host:port, [::1] or [::1]:port. Raises InvalidArgument."""
     try:
         parts = urlsplit(f"//{text}")

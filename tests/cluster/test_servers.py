@@ -120,9 +120,9 @@ def test_nodes_come_and_go(tmp_path: Path) -> None:
                 for number in range(2, 12):
                     db.sql("INSERT INTO item VALUES (?)", [number])
                     assert near.sql("SELECT max(id) FROM item").fetchall() == [(number,)], "at once, and by a follower"
-                assert near._connections.of_thread()._link.address == started[1].place
+                assert near._connection().transport.address == started[1].place
                 near.sql("DELETE FROM item WHERE id > 1")    # which the leader does
-                assert near._connections.of_thread()._link.address == first.place
+                assert near._connection().transport.address == first.place
             assert cluster("transfer", first.url, "2") == "node 2 leads\n"
             db.sql("ALTER TABLE item ADD COLUMN name text DEFAULT 'a'")
             assert cluster("transfer", first.url, "1") == "node 1 leads\n"

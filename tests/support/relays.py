@@ -58,6 +58,7 @@ class Relay:
                     break
                 self.answered_bytes += is_answer * len(data)
                 target.sendall(data)
+        self.flows.wait()
         _shut(source, target)
 
     def cut(self) -> None:

@@ -23,10 +23,11 @@ import phantomdb
 from phantomdb.client import connection as client
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import AnswerLost, CommitUnknown, ConnectionLost, TransactionLost
-from phantomdb.protocol.link import Link
-from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.core import errors
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.protocol.servers import Server, Servers, Target
+from phantomdb.protocol.drivers import BLOCKING
+from phantomdb.protocol.transport import within
 from phantomdb.server.node import receipts
 from phantomdb.server.node.loop import NodeServer
 
@@ -167,19 +168,18 @@ def db(server: Node) -> Iterator[RemoteDatabase]:
 
 def losing(db: Any, monkeypatch: pytest.MonkeyPatch, *, is_sent: bool, then: Callable[[], None] = lambda: None) -> None:
     """The next answer does not arrive; `is_sent`: though the call does."""
-    link, answer = db._connection()._link, Link.answer
-    assert link is not None
+    transport = db._connection().transport
 
-    def lost(self: Link, number: int) -> Any:
-        monkeypatch.setattr(Link, "answer", answer)
+    def lost(number: int, call: tuple[Any, ...]) -> Any:
         if is_sent:
-            answer(self, number)
+            transport.send([number, *call])
+            BLOCKING.finish(transport.answer(number, within(None)))
+        else:
+            transport.send([number, "timestamp"])            # as far as the client can tell, the call is on its way
         then()
         raise ConnectionLost
 
-    monkeypatch.setattr(Link, "answer", lost)
-    if not is_sent:
-        monkeypatch.setattr(link, "send", lambda message: None)
+    monkeypatch.setattr(transport, "exchange", lost)
 
 
 def test_links_that_break_all_the_time(server: Node, db: RemoteDatabase) -> None:
@@ -247,16 +247,9 @@ def test_an_error_after_some_effects_comes_again(db: RemoteDatabase, monkeypatch
 
 
 def test_a_long_result_is_read_again(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
-    call = client.ServerConnection.call
-
-    def cut(self: client.ServerConnection, name: str, *arguments: Any) -> list[Any]:
-        if name == "next":
-            monkeypatch.undo()
-            losing(db, monkeypatch, is_sent=True)
-        return call(self, name, *arguments)
-
-    monkeypatch.setattr(client.ServerConnection, "call", cut)
-    assert db.sql("SELECT i FROM generate_series(1, 25000) AS i").fetchall() == [(i + 1,) for i in range(25000)]
+    result = db.sql("SELECT i FROM generate_series(1, 25000) AS i")
+    losing(db, monkeypatch, is_sent=True)
+    assert result.fetchall() == [(i + 1,) for i in range(25000)]
 
 
 def test_a_known_statement_goes_on_as_text(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -20,22 +20,29 @@ from bson import ObjectId
 from bson.errors import InvalidDocument
 from pymongo import InsertOne, UpdateMany
 from pymongo.errors import BulkWriteError, DuplicateKeyError
+from server_tools import shared_database
 
 import phantomdb
 import phantomdb.aio
-from phantomdb.protocol import frames
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import Unauthorized
-from phantomdb.protocol.link import Link
-from phantomdb.protocol.servers import Server, Servers, Target
-from phantomdb.protocol.values import packed
 from phantomdb.core.errors import RetryableConflict, SnapshotClosed
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.errors import (
-    DatetimeOutOfRange, FeatureNotSupported, UndefinedColumn, UndefinedTable, UniqueViolation,
+    DatetimeOutOfRange,
+    FeatureNotSupported,
+    UndefinedColumn,
+    UndefinedTable,
+    UniqueViolation,
 )
+from phantomdb.protocol import frames
+from phantomdb.protocol.drivers import BLOCKING
+from phantomdb.protocol.link import Link
+from phantomdb.protocol.servers import Server, Servers, Target
+from phantomdb.protocol.transport import Transport, within
+from phantomdb.protocol.values import packed
 from phantomdb.server.node.loop import NodeServer
-from server_tools import shared_database
+
 
 @pytest.fixture(params=["open", "connect"])
 def db(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Any]:
@@ -352,7 +359,7 @@ def test_who_waits_is_woken_by_close(db: Any) -> None:
     events = db.collection("note").watch()
     seen: list[Any] = []
     threads = [threading.Thread(target=lambda: seen.append(live.next())),
-               threading.Thread(target=lambda: seen.append(events._poll(None)))]
+               threading.Thread(target=lambda: seen.append(next(events, None)))]
     for thread in threads:
         thread.start()
     time.sleep(0.1)
@@ -538,18 +545,14 @@ def test_ctrl_c_beside_the_wait(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
         transaction = db.transaction() if call == "commit" else None
         if transaction is not None:
             transaction.sql("INSERT INTO item VALUES (1)")
-        name = "send" if moment == "before it is sent" else "answer"
-        real = getattr(Link, name)
 
-        def interrupted(link: Link, given: Any) -> None:
+        def interrupted(transport: Transport, number: int, call: tuple[Any, ...]) -> None:
             monkeypatch.undo()
-            link._timeout_ms = 20_000                        # else it would wait for ever
-            if name == "answer":
-                real(link, given)
+            if moment == "when it has come" and not transport.exchange(number, call):
+                BLOCKING.finish(transport.answer(number, within(None)))
             raise KeyboardInterrupt
 
-        started = time.monotonic()
-        monkeypatch.setattr(Link, name, interrupted)
+        monkeypatch.setattr(Transport, "exchange", interrupted)
         with pytest.raises(KeyboardInterrupt):
             if transaction is not None:
                 transaction.commit()
@@ -557,7 +560,6 @@ def test_ctrl_c_beside_the_wait(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
                 db.transaction()
             else:
                 db.sql("SELECT 1")
-        assert time.monotonic() - started < 20
         assert db.sql("SELECT 1").fetchall() == [(1,)]
         with db.transaction() as txn:
-            assert txn.sql("SELECT count(*) FROM item").scalar() == (call == "commit" and name == "answer")
+            assert txn.sql("SELECT count(*) FROM item").scalar() == (call == "commit" and moment == "when it has come")

@@ -9,13 +9,13 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.protocol import curve
-from phantomdb.protocol.answers import Done
 from phantomdb.client import connection as client
 from phantomdb.client.errors import ConnectionLost, NotLeader
 from phantomdb.client.servers import target_of
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.protocol import curve
+from phantomdb.protocol.answers import Done
 from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.loop import NodeServer
 
@@ -77,7 +77,7 @@ def nodes(monkeypatch: pytest.MonkeyPatch) -> Iterator[Nodes]:
 
 
 def port_of(db: Any) -> int:
-    return int(db._connection()._link.address[1])
+    return int(db._connection().transport.address[1])
 
 
 def test_another_server_takes_over(nodes: Nodes) -> None:

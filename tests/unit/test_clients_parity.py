@@ -36,11 +36,11 @@ def public(kind: type) -> set[str]:
 
 
 def taken(call: Any) -> list[str] | None:
-    """Names of arguments; None: any."""
+    """Names of arguments after the first; None: any."""
     parameters = inspect.signature(call).parameters.values()
     if any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters):
         return None
-    return [parameter.name.removeprefix("_") for parameter in parameters]
+    return [parameter.name.removeprefix("_") for parameter in parameters][1:]
 
 
 @pytest.mark.parametrize(("here", "there"), [

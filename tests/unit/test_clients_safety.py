@@ -18,14 +18,14 @@ import zmq
 from waiting import until
 
 import phantomdb
-from phantomdb.protocol import curve, frames, link, values
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import Unauthorized
-from phantomdb.protocol.link import Link, SealedLink
-from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.roles import Role
+from phantomdb.protocol import curve, frames, link, transport, values
+from phantomdb.protocol.link import Link
+from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.server import keys
 from phantomdb.server.node import gate, loop, server_state
 from phantomdb.server.node.calls import Calls
@@ -84,7 +84,7 @@ def test_another_machine_comes_encrypted_and_with_a_key(served: Served) -> None:
 
 def test_a_client_sends_nothing_to_another_machine_that_is_not_encrypted(monkeypatch: pytest.MonkeyPatch) -> None:
     """Whoever answers there: it might pretend to be the server, and ask for the key."""
-    monkeypatch.setattr(link, "is_far", lambda connection: True)
+    monkeypatch.setattr(transport, "is_far", lambda connection: True)
     with socket.create_server((NEAR, 0)) as listener:
         with pytest.raises(Unauthorized, match="encrypted"):
             phantomdb.connect(f"phantomdb://KEY@{NEAR}:{listener.getsockname()[1]}")
@@ -116,17 +116,17 @@ def test_a_renewed_key_counts_for_the_next_connection(served: Served) -> None:
 def test_an_eavesdropper_learns_nothing_and_changes_nothing(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
     key = keys.add(served.folder, "shop", Role.WRITER)
     sent: list[bytes] = []
-    real = socket.socket.sendall
-    monkeypatch.setattr(socket.socket, "sendall", lambda self, data: (sent.append(bytes(data)), real(self, data))[1])
+    real = transport.Transport.put
+    monkeypatch.setattr(transport.Transport, "put", lambda line, data: (sent.append(data), real(line, data))[1])
     with served.connect(served.far, key, served.public) as db:
         db.sql("SELECT 'a secret'")
         assert key.encode() not in b"".join(sent) and b"a secret" not in b"".join(sent)
         for change in (0, 1):
-            before, last = db._connection()._link, sent[-1]
+            before, last = db._connection().transport, sent[-1]
             assert before is not None
-            real(before.socket, last[:-1] + bytes([last[-1] ^ change]))
+            before.socket.sendall(last[:-1] + bytes([last[-1] ^ change]))
             assert db.sql("SELECT 1").fetchall() == [(1,)]
-            assert db._connection()._link is not before, "the server has hung up, and the client came anew"
+            assert db._connection().transport is not before, "the server has hung up, and the client came anew"
 
 
 @pytest.mark.skipif(not zmq.has("curve"), reason="this libzmq was built without it")
@@ -233,10 +233,10 @@ def test_a_silent_stranger_is_let_go(served: Served, monkeypatch: pytest.MonkeyP
             with closing(socket.create_connection(served.near, 10)) as line:
                 line.sendall(beginning)
                 assert is_ended(line)
-        assert db._connection()._link is not None
-        before = db._connection()._link
+        assert db._connection().transport is not None
+        before = db._connection().transport
         db.sql("SELECT 1")
-        assert db._connection()._link is before, "who has said hello may be silent"
+        assert db._connection().transport is before, "who has said hello may be silent"
 
 
 def test_there_are_so_many_strangers_and_no_more(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -253,7 +253,7 @@ def test_there_are_so_many_strangers_and_no_more(served: Served, monkeypatch: py
 def test_nothing_is_told_before_hello(served: Served) -> None:
     with served.connect(served.near) as db:
         db.kv.put(b"key", b"secret")
-    for line in (Link(served.near), SealedLink(served.far, served.public)):
+    for line in (Link(served.near), Link(served.far, served.public)):
         for name, *arguments in (("kv", "get", b"key"), ("kv", "scan"), ("kv", "snapshot", None), ("sql", "SELECT 1")):
             line.send([1, name, *arguments])
             assert line.answer(1)[2]["code"] == Unauthorized.code
@@ -319,13 +319,13 @@ def test_a_client_that_does_not_read_gets_no_quick_answers(served: Served, is_se
     count, size = 9000, 4000
     with served.connect(served.near) as db:
         db.kv.put(b"key", bytes(size))
-    line = SealedLink(served.near, served.public) if is_sealed else Link(served.near)
+    line = Link(served.near, served.public) if is_sealed else Link(served.near)
     line.send([0, "hello", {"version": 1}])
     assert line.answer(0)[1] == "done"
     *_, peer = served.server._peers.values()
     assert isinstance(peer, Peer)
     calls = [values.packed([number, "kv", "get", b"key"]) for number in range(1, count + 1)]
-    line.socket.sendall(b"".join(map(line._channel.sealed if isinstance(line, SealedLink) else frames.message, calls)))
+    line.socket.sendall(b"".join(map(line.transport.dealer.channel.sealed if is_sealed else frames.message, calls)))
     time.sleep(0.5)
     assert len(peer._unsent) <= UNREAD_BYTES + ANSWERS_BYTES
     for number in range(1, count + 1):

@@ -14,14 +14,13 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.protocol import curve
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import ConnectionLost
-from phantomdb.protocol.link import Link
-from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.errors import DatetimeOutOfRange
+from phantomdb.protocol import curve
+from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.server.node.loop import NodeServer
 
 # Python drops what a handler raises inside the callback of a weak reference or of the garbage collector, and says so;
@@ -62,7 +61,7 @@ def signalled(db: Any, handler: Callable[[], None]) -> Iterator[None]:
     has_ended = threading.Event()
 
     def send() -> None:
-        while not connection._running:
+        while not connection.running:
             if has_ended.wait(0.001):
                 return
         signal.pthread_kill(main, signal.SIGUSR1)
@@ -86,12 +85,12 @@ def test_what_a_handler_raises_ends_the_call(db: RemoteDatabase, error: BaseExce
     def fail() -> None:
         raise error
 
-    link = db._connection()._link
+    link = db._connection().transport
     with pytest.raises(type(error)) as raised, signalled(db, fail):
         db.sql(SLOW)
     assert raised.value is error
     assert db.sql("SELECT n FROM item").scalar() == 0, "it was stopped, and not sent again"
-    assert db._connection()._link is link
+    assert db._connection().transport is link
 
 
 @pytest.mark.parametrize("wait", [
@@ -173,31 +172,25 @@ def test_a_value_that_cannot_be_sent_ends_nothing(db: RemoteDatabase) -> None:
     assert db.sql("SELECT n FROM item").scalar() == 5
 
 
-def test_a_handler_closes_the_database(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_handler_closes_the_database(db: RemoteDatabase) -> None:
     """The socket stays until the call that reads it has ended."""
-    closed, before_end = [], []
-    close = Link.close
-    monkeypatch.setattr(Link, "close", lambda link: (closed.append(link), close(link)))
+    line, before_end = db._connection().transport.socket, []
 
     def end() -> None:
         db.close()
-        before_end.append(len(closed))
+        before_end.append(line.fileno())
 
     with pytest.raises(ConnectionLost), signalled(db, end):
         db.sql(SLOW)
-    assert before_end[0] == 0 and len(closed) == 1
+    assert before_end[0] >= 0 and line.fileno() == -1
 
 
 def test_a_socket_is_closed_by_who_reads_it(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its number may be another file's at once."""
-    closed: list[int] = []
-    close = Link.close
-
-    def noted(link: Link) -> None:
-        closed.append(threading.get_ident())
-        close(link)
-
-    monkeypatch.setattr(Link, "close", noted)
+    closers: dict[socket.socket, int] = {}
+    close = socket.socket.close
+    monkeypatch.setattr(socket.socket, "close", lambda line: (closers.setdefault(line, threading.get_ident()),
+                                                              close(line))[1])
     connections: list[Any] = []
 
     def wait() -> None:
@@ -207,10 +200,9 @@ def test_a_socket_is_closed_by_who_reads_it(db: RemoteDatabase, monkeypatch: pyt
 
     waiting = threading.Thread(target=wait)
     waiting.start()
-    while not (connections and connections[0]._running):
+    while not (connections and connections[0].running):
         time.sleep(0.001)
-    reader = waiting.ident
+    lines = [connection.transport.socket for connection in (db._connection(), connections[0])]
     db.close()
     waiting.join()
-    assert connections[0]._link is None
-    assert sorted(closed) == sorted([threading.get_ident(), reader])
+    assert [closers[line] for line in lines] == [threading.get_ident(), waiting.ident]

@@ -6,14 +6,15 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from contextlib import closing
 from typing import Any
 
 import pytest
 
 import phantomdb
 from phantomdb.protocol import frames
-from phantomdb.protocol.values import codec, packed
-from phantomdb.protocol._ext.zmtp import Frames
+from phantomdb.protocol.link import Link
+from phantomdb.protocol.values import packed
 from phantomdb.core.errors import WritesStopped
 from phantomdb.core.query.errors import CheckViolation, ForeignKeyViolation, InsufficientPrivilege, UniqueViolation
 from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S
@@ -155,21 +156,17 @@ def test_settings_of_the_session_count(db: Any) -> None:
 
 def test_calls_that_are_sent_ahead_are_answered_in_their_order(server: NodeServer, db: Any) -> None:
     address = next(iter(server._listeners.values())).getsockname()
-    with socket.create_connection(address) as connection:
-        received = Frames(1 << 20)
-        connection.sendall(frames.greeting() + frames.ready(b"DEALER"))
-        while received.take(frames.GREETING_BYTES) is None:
-            received.feed(connection.recv(64))
-        received.send(connection.fileno(), [0, "hello", {"version": 1}], codec)
-        received.send(connection.fileno(), [1, "sql", "INSERT INTO item VALUES (?, ?)", [1, 0]], codec)
-        received.send(connection.fileno(), [2, "sql", "SELECT n FROM item WHERE id = ?", [1]], codec)
-        insert, select = (received.answer(connection.fileno(), number, codec)[10] for number in (1, 2))
+    with closing(Link(address)) as link:
+        link.send([0, "hello", {"version": 1}])
+        link.send([1, "sql", "INSERT INTO item VALUES (?, ?)", [1, 0]])
+        link.send([2, "sql", "SELECT n FROM item WHERE id = ?", [1]])
+        insert, select = (link.answer(number)[10] for number in (1, 2))
         for start in range(3, 300, 30):
             calls = [[number, "run", insert, [number, number]] if number % 3 else [number, "run", select, [number - 1]]
                      for number in range(start, start + 30)]
-            connection.sendall(b"".join(frames.message(packed(call)) for call in calls))
+            link.socket.sendall(b"".join(frames.message(packed(call)) for call in calls))
             for number, *_ in calls:
-                answer = received.answer(connection.fileno(), number, codec)
+                answer = link.answer(number)
                 assert answer[4] == (None if number % 3 else [(number - 1,)] if number > 3 else []), number
 
 
@@ -265,9 +262,9 @@ def test_transactions_that_read_take_no_thread(db: Any, monkeypatch: pytest.Monk
     def by_text() -> Any:
         db.sql("BEGIN")
         found = db.sql("SELECT n FROM item WHERE id = ?", [0]).fetchall()
-        assert db._connection().state == 1
+        assert db._connection().session.reported == 1
         db.sql("COMMIT")
-        assert db._connection().state == 0
+        assert db._connection().session.reported == 0
         return found
 
     calls: list[str] = []
@@ -295,7 +292,7 @@ def test_what_a_transaction_does_is_undone(db: Any) -> None:
         db.sql("INSERT INTO item VALUES (?, ?)", [1, 1])
         with pytest.raises(UniqueViolation):
             db.sql("INSERT INTO item VALUES (?, ?)", [1, 1])
-        assert db._connection().state == 2
+        assert db._connection().session.reported == 2
         with pytest.raises(phantomdb.PhantomError, match="aborted"):
             db.sql("SELECT n FROM item WHERE id = ?", [1])
         db.sql("ROLLBACK")

@@ -184,13 +184,19 @@ class Server:
         return self.quick.serve()
 
 
+def answer_of(received: Frames, connection: socket.socket, number: int) -> list[Any]:
+    while (answer := received.answer(codec, number)) is None:
+        received.feed(connection.recv(1 << 16))
+    return answer
+
+
 def test_known_statements_are_answered_in_their_order() -> None:
     with Server() as server:
         calls = [[number, "run", 3, [number, "ü" * number]] for number in range(300)]
         assert server.serve(b"".join(frames.message(packed(call)) for call in calls[:20])) is None
         client = Frames(1 << 20)
         for number, _, _, row in calls[:20]:
-            assert client.answer(server.client.fileno(), number, codec) == [
+            assert answer_of(client, server.client, number) == [
                 number, "rows", None, None, [tuple(row)], "SELECT", 1, None, [], 0, None]
 
 
@@ -202,7 +208,7 @@ def test_other_calls_are_left_for_the_usual_way(call: Any) -> None:
     with Server() as server:
         assert server.serve(first + message + first) == 2 * len(first) + len(message)
         assert [body for _, body in server.frames.bodies()] == [packed(call), first[2:]]
-        assert Frames(100).answer(server.client.fileno(), 0, codec)[4] == [()]
+        assert answer_of(Frames(100), server.client, 0)[4] == [()]
 
 
 def test_damaged_calls_at_random() -> None:
@@ -229,4 +235,4 @@ def test_a_client_that_does_not_read() -> None:
         server.connection.setblocking(True)
         threading.Thread(target=server.connection.sendall, args=(unsent,)).start()
         for _ in range(calls):
-            assert client.answer(server.client.fileno(), 1, codec)[4] == [("x" * 50_000,)]
+            assert answer_of(client, server.client, 1)[4] == [("x" * 50_000,)]

@@ -126,9 +126,9 @@ def test_a_transaction_goes_on_at_another_server(url: str) -> None:
     with engine.begin() as connection:
         connection.execute(sa.text("INSERT INTO item VALUES (1, 'cup')"))
         remote: Any = connection.connection.dbapi_connection
-        remote._remote._own._link.socket.shutdown(2)
+        remote._remote._own.transport.socket.shutdown(2)
         connection.execute(sa.text("INSERT INTO item VALUES (2, 'bowl')"))
-        remote._remote._own._link.socket.shutdown(2)         # the commit meets it
+        remote._remote._own.transport.socket.shutdown(2)         # the commit meets it
     with engine.connect() as connection:
         assert connection.scalar(sa.text("SELECT count(*) FROM item")) == 2
     engine.dispose()

@@ -113,13 +113,23 @@ class FileGuess(UserWarning):
 def load_path(run: Callable[[Import], Done], table: str, path: str, columns: Sequence[str] | None, schema: str,
               create: bool, form: Mapping[str, Any]) -> int:
     """load() of a file."""
+    return loaded_rows(run(load_job(table, path, columns, schema, create, form)))
+
+
+def load_job(table: str, path: str, columns: Sequence[str] | None, schema: str, create: bool, form: Mapping[str, Any]
+             ) -> Import:
+    """What load() asks of an import. InvalidArgument."""
     unknown = form.keys() - set(Form.__slots__)
     if unknown:
         raise InvalidArgument(f"load() has no option {min(unknown)}; it has {', '.join(Form.__slots__)}")
     mode = "add" if create else "append"
-    done = run(Import(path, Form(**form), Name(schema, table), mode, columns or (), file_name=path, caller="load"))
+    return Import(path, Form(**form), Name(schema, table), mode, columns or (), file_name=path, caller="load")
+
+
+def loaded_rows(done: Done) -> int:
+    """What load() returns. It warns of what was guessed, at the line that has called load()."""
     for note in done.notes:
-        warnings.warn(note, FileGuess, stacklevel=3)
+        warnings.warn(note, FileGuess, stacklevel=4)
     return done.rows
 
 

@@ -18,15 +18,11 @@ cdef class Frames:
     cdef Buffer received
     cdef size_t at                   # the bytes before it are consumed
     cdef public uint64_t limit       # bytes of a message
-    cdef bint is_torn                # a part of a message was sent, and the rest will never be
-    cdef readonly bint is_unwritten  # the last message could not be encoded, so nothing was sent
     cdef public bytes answers
-    cdef readonly object last_answered  # number of the last call whose answer was given
     # 1: the next whole frame; 0: it has not come yet.
     cdef int next(self, Frame *frame) except -1
     # Reads what has come; 0: the other side has closed. BlockingIOError.
     cdef Py_ssize_t read(self, int handle) except -1
-    cpdef receive(self, int handle, int timeout_ms=*)
     cdef int pong(self, const Frame *frame) except -1
     cdef int make_room(self, size_t size) except -1
     cdef size_t read_size(self)

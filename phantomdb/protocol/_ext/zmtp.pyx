@@ -4,8 +4,7 @@ The greeting and the commands are in ../frames.py. For one thread at a time; wai
 """
 from cpython.buffer cimport PyBUF_SIMPLE, PyBuffer_Release, PyObject_GetBuffer
 from cpython.bytes cimport PyBytes_FromStringAndSize
-from cpython.exc cimport PyErr_CheckSignals
-from libc.errno cimport EAGAIN, EINTR, errno
+from libc.errno cimport errno
 from libc.stdint cimport uint8_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcmp, memmove
@@ -14,20 +13,8 @@ from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
 from .messagepack cimport Codec, take_list
 
-cdef extern from "<poll.h>" nogil:
-    struct pollfd:
-        int fd
-        short events
-        short revents
-    int poll(pollfd *handles, unsigned long count, int timeout_ms)
-    int POLLIN
-    int POLLOUT
-
 cdef extern from "<sys/socket.h>" nogil:
     ssize_t recv(int handle, void *data, size_t size, int flags)
-    ssize_t send(int handle, const void *data, size_t size, int flags)
-    int MSG_NOSIGNAL
-    int MSG_DONTWAIT
 
 cdef enum:
     FLAG_MORE = 1
@@ -80,18 +67,19 @@ cdef void end_message(Buffer *out, size_t body_start) noexcept:
         left >>= 8
 
 
-cdef int wait_for(int handle, short events, int timeout_ms) except -1:
-    cdef pollfd waited
-    cdef int count
-    waited.fd, waited.events = handle, events
-    with nogil:
-        count = poll(&waited, 1, timeout_ms)
-    if count == 0:
-        raise TimeoutError("the other side does not answer")
-    if count < 0 and errno != EINTR:
-        os_error()
-    PyErr_CheckSignals()
-    return 0
+def framed(Codec codec not None, message):
+    """A message with the head of its frame. TypeError, ValueError: it cannot be written."""
+    cdef char storage[STACK_BYTES]
+    cdef Buffer out
+    cdef size_t body_start
+    buffer_init(&out, storage, STACK_BYTES)
+    try:
+        body_start = begin_message(&out)
+        codec.put(message, &out, 0)
+        end_message(&out, body_start)
+        return PyBytes_FromStringAndSize(out.data, out.size)
+    finally:
+        buffer_free(&out)
 
 
 cdef class Frames:
@@ -203,40 +191,11 @@ cdef class Frames:
         self.received.size += count
         return count
 
-    # ---------------------------------------------------------------- a client, which waits
+    # ---------------------------------------------------------------- a client
 
-    def send(self, int handle, message, Codec codec not None, int timeout_ms=-1):
-        """A whole message. TypeError, ValueError: it cannot be written; OSError."""
-        cdef char storage[STACK_BYTES]
-        cdef Buffer out
-        cdef size_t body_start, start = 0
-        cdef Py_ssize_t sent
-        if self.is_torn:
-            raise ConnectionResetError("a message was not sent to its end")
-        buffer_init(&out, storage, STACK_BYTES)
-        self.is_unwritten = True
-        try:
-            body_start = begin_message(&out)
-            codec.put(message, &out, 0)
-            end_message(&out, body_start)
-            self.is_unwritten = False
-            while start < out.size:
-                with nogil:
-                    sent = send(handle, out.data + start, out.size - start, MSG_NOSIGNAL)
-                if sent >= 0:
-                    start += sent
-                    self.is_torn = start < out.size
-                elif errno == EAGAIN:
-                    wait_for(handle, POLLOUT, timeout_ms)
-                elif errno == EINTR:
-                    PyErr_CheckSignals()
-                else:
-                    os_error()
-        finally:
-            buffer_free(&out)
-
-    def poll_answer(self, number, Codec codec not None):
-        """The answer to the call `number`, as answer() gives it; None: it has not come."""
+    def answer(self, Codec codec not None, number):
+        """The answer to the call `number`, a list; None: it has not come. Answers to other calls before it are skipped.
+        In a "rows" answer the rows are tuples. CorruptionError, LimitExceeded."""
         cdef Frame frame
         while self.next(&frame):
             if not frame.is_command:
@@ -244,28 +203,6 @@ cdef class Frames:
                 if answer is not None:
                     return answer
         return None
-
-    def answer(self, int handle, number, Codec codec not None, int timeout_ms=-1):
-        """Waits for the answer to the call `number`: a list. In a "rows" answer the rows are tuples. OSError;
-        CorruptionError, LimitExceeded."""
-        while True:
-            answer = self.poll_answer(number, codec)
-            if answer is not None:
-                return answer
-            self.receive(handle, timeout_ms)
-
-    cpdef receive(self, int handle, int timeout_ms=-1):
-        """Waits for more bytes. OSError. An exception from a signal handler leaves nothing half read."""
-        cdef Py_ssize_t count = -1
-        while count < 0:
-            try:
-                count = self.read(handle)
-            except BlockingIOError:
-                wait_for(handle, POLLIN, timeout_ms)
-            except InterruptedError:
-                PyErr_CheckSignals()
-        if count == 0:
-            raise ConnectionResetError("the other side has closed the connection")
 
     cdef list read_answer(self, const Frame *frame, object number, Codec codec):
         """None: it answers another call, which was abandoned."""
@@ -282,5 +219,4 @@ cdef class Frames:
         if count < 2 or p != end:
             checked(fail(CORRUPTION, "an answer is a list: number, status and what belongs to it", NULL,
                          <uint64_t> NO_OFFSET))
-        self.last_answered = number
         return answer

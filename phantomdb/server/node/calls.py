@@ -13,6 +13,8 @@ import itertools
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, Protocol
 
+import msgspec
+
 from phantomdb import __version__
 from phantomdb.core.errors import InvalidArgument, NotLeader, SnapshotClosed
 from phantomdb.core.query.cancellation import Cancellation
@@ -22,12 +24,13 @@ from phantomdb.core.roles import Role
 from phantomdb.core.stopping import thread
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.protocol.answers import (
-    MESSAGE_BYTES_MAX, VERSION, Answer, Documents, Done, Failure, Item, Page, Rows, Subscribed, Wire,
+    MESSAGE_BYTES_MAX, VERSION, Answer, Documents, Done, Failure, Page, Rows, Subscribed, Wire,
 )
 from phantomdb.protocol.errors import described
 from phantomdb.protocol.types import type_to_wire
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.node import unreadable
+from phantomdb.server.node.paging import paged
 from phantomdb.server.node.quick import QuickCalls
 from phantomdb.server.node.receipts import Holder, Receipts
 from phantomdb.server.node.session_calls import SessionCalls
@@ -47,9 +50,11 @@ _READING_KEYS = ("get", "multi_get", "scan")
 _KEY_VALUE = (*_READING_KEYS, "snapshot", "put", "delete", "write", "delete_range")
 _OF_TRANSACTION = ("get_for_update",)
 # Calls that may write, and so must take effect only once.
-_CHANGING = frozenset(("sql", "run", "many", "commit", "graphql", "documents", "kv", "load", "copy", "import"))
+_CHANGING = frozenset(("sql", "run", "many", "commit", "graphql", "documents", "kv", "load", "copy", "script",
+                       "import"))
 # All other calls are statements.
-_KINDS = (dict.fromkeys(("hello", "cluster", "outcome", "commit", "rollback", "forget", "item"), Kind.CONTROL)
+_KINDS = (dict.fromkeys(("hello", "cluster", "outcome", "commit", "rollback", "rollback_to", "forget", "item"),
+                        Kind.CONTROL)
           | dict.fromkeys(("load", "copy", "script", "import", "export", "database"), Kind.TRANSFER))
 _STATEMENT = Kind.STATEMENT
 # Methods of the database, and the role that each needs.
@@ -80,6 +85,7 @@ class Calls(SessionCalls):
         self._server, self._peer = server, peer
         self._takes_arrow = self._reads_anywhere = False
         self._max_staleness_s = 0.0
+        self._version = 1                                    # of the protocol, as hello has agreed
         self._settings: dict[str, str] = {}                  # of the session, as the client knows them
         self._texts: dict[str, int] = {}                     # statements that the client may name by a number
         self._by_number: list[str] = []
@@ -201,11 +207,17 @@ class Calls(SessionCalls):
             if self._server.sessions.is_sweep_due:
                 self._server.submit(self._server.sessions.sweep)
         self._peer.admit()
-        about = {"version": VERSION, "server": f"PhantomDB {__version__}", "role": str(role)}
+        self._version = min(greeting["version"], VERSION)
+        about = {"version": self._version, "server": f"PhantomDB {__version__}", "role": str(role)}
         if self._peer.message_bytes_max != MESSAGE_BYTES_MAX:
             about["message_bytes_max"] = self._peer.message_bytes_max
         if self._server.home is not None and (member := self._server.home.member) is not None:
             about["nodes"] = member.clients()
+            if self._version > 1:
+                about["address"] = member.identity.locations[member.replica].client
+            if self._version > 1 and identity is None and member.leads:  # it may be asking about a silent node
+                about["down"] = [node["address"] for node in msgspec.to_builtins(member.seen())["nodes"]
+                                 if not node["is_alive"]]
         return Done(about)
 
     def call_outcome(self, session: bytes, number: int) -> Answer:
@@ -225,7 +237,7 @@ class Calls(SessionCalls):
 
     # ---------------------------------------------------------------- SQL
 
-    def call_sql(self, text: str, parameters: Any = ()) -> Answer:
+    def call_sql(self, text: str, parameters: Any = ()) -> Rows:
         result = self._frontend("sql").execute(text, parameters)
         number = self._texts.get(text)
         if number is None and len(self._by_number) < TEXTS_MAX and len(text) <= TEXT_LENGTH_MAX:
@@ -271,9 +283,9 @@ class Calls(SessionCalls):
             answer.row_count, streams = arrow
             answer.rows, answer.rest = next(streams), self._keep(streams)
         else:
-            answer.rows = rows = result.fetchmany(PAGE_ROWS)
-            if len(rows) == PAGE_ROWS and len(result) > PAGE_ROWS:
-                answer.rest = self._keep(iter(lambda: result.fetchmany(PAGE_ROWS), []))
+            answer.rows, pages = paged(result.fetchmany, PAGE_ROWS)
+            if pages is not None and len(result) > len(answer.rows):
+                answer.rest = self._keep(pages)
             answer.row_count = result.row_count
         answer.names, answer.types = list(result.names), [type_to_wire(type_) for type_ in result.types]
         return answer
@@ -336,9 +348,8 @@ class Calls(SessionCalls):
         return Done((target.aggregate if "pipeline" in arguments else target.find)(**arguments).explain())
 
     def _pages(self, documents: Iterator[Any], count: int = 1000) -> Answer:
-        pages = iter(lambda: list(itertools.islice(documents, count)), [])
-        page = next(pages, [])
-        return Documents(page, self._keep(pages) if len(page) == count else None)
+        page, pages = paged(lambda most: list(itertools.islice(documents, most)), count)
+        return Documents(page, None if pages is None else self._keep(pages))
 
     # ---------------------------------------------------------------- keys and values
 
@@ -384,7 +395,7 @@ class Calls(SessionCalls):
 
     def call_item(self, number: int, timeout_s: float) -> Answer:
         """The next item of a subscription, or none after the timeout; and whether the subscription has ended."""
-        return Item(*self._streams[number].item(timeout_s))
+        return self._streams[number].item(timeout_s, self._version)
 
     # ---------------------------------------------------------------- the database
 
@@ -398,10 +409,3 @@ class Calls(SessionCalls):
     def call_timestamp(self) -> Answer:
         _ = self.session
         return Done(self.database.timestamp)
-
-    def call_load(self, table: str, data: bytes, columns: list[str] | None, schema: str) -> Answer:
-        """`data`: an Arrow stream."""
-        import pyarrow as pa
-
-        from phantomdb.core.query.transfer.load import load
-        return Done(load(self.session, table, pa.ipc.open_stream(data), columns, schema=schema))

@@ -14,8 +14,9 @@ from typing import IO, TYPE_CHECKING, Any
 
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
 from phantomdb.core.roles import Role
-from phantomdb.protocol.answers import Answer, Copied, Done, Imported
+from phantomdb.protocol.answers import Answer, Copied, Done, Imported, Rows, Written
 from phantomdb.protocol.errors import FileLost
+from phantomdb.server.node.script_files import ScriptFiles
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
@@ -30,12 +31,16 @@ class FileCalls:
     def __init__(self) -> None:
         self._files: dict[int, IO[bytes]] = {}
         self._file_numbers = itertools.count(1)
+        self._script: Written | None = None                  # the files of the last "script"
 
     @property
     def session(self) -> Session:
         raise NotImplementedError
 
     def _frontend(self, name: str) -> Any:
+        raise NotImplementedError
+
+    def call_sql(self, text: str, parameters: Any = ()) -> Rows:
         raise NotImplementedError
 
     def close_files(self) -> None:
@@ -47,9 +52,11 @@ class FileCalls:
         if len(self._files) >= FILES_MAX:
             raise LimitExceeded(f"a connection has at most {FILES_MAX} files")
         number = next(self._file_numbers)
-        self._files[number] = file = tempfile.TemporaryFile(      # noqa: SIM115 - closed when it was used
-            dir=self.session.engine.store.options.temporary_folder)
+        self._files[number] = file = self._temporary()
         return number, file
+
+    def _temporary(self) -> IO[bytes]:
+        return tempfile.TemporaryFile(dir=self.session.engine.store.options.temporary_folder)
 
     def _file(self, number: int) -> IO[bytes]:
         if number not in self._files:
@@ -114,6 +121,37 @@ class FileCalls:
             parameters.append(file)
         count: int = self._frontend("sql").execute(text, parameters).row_count
         return count
+
+    def call_script(self, text: str, parameters: Any, number: int | None, sizes: list[tuple[str, int]],
+                    written: list[str]) -> Answer:
+        """Like "sql", for a text whose COPYs name the client's files. The upload `number` has those that it reads, one
+        after the other, as `sizes` says. The call "written" fetches those that it writes."""
+        from phantomdb.frontends.sql.copy import client_files
+        self._script = None
+        with contextlib.ExitStack() as ends:
+            upload = None if number is None else ends.enter_context(self._uploaded(number))
+            download, output = ends.enter_context(self._written()) if written else (0, None)
+            files = ends.enter_context(contextlib.closing(ScriptFiles(upload, sizes, output, written, self._temporary)))
+            ends.callback(client_files.reset, client_files.set(files.open))
+            answer = self.call_sql(text, parameters)
+        if written:
+            self._script = Written(download, files.sizes)
+        answer.statement = None                              # "run" would use the server's files
+        return answer
+
+    def call_written(self) -> Answer:
+        script, self._script = self._script, None
+        if script is None:
+            raise FileLost
+        return script
+
+    def call_load(self, table: str, data: bytes | int, columns: list[str] | None, schema: str) -> Answer:
+        """`data`: an Arrow stream, or the uploaded file that has it."""
+        import pyarrow as pa
+
+        from phantomdb.core.query.transfer.load import load
+        with self._uploaded(data) if isinstance(data, int) else contextlib.nullcontext(data) as source:
+            return Done(load(self.session, table, pa.ipc.open_stream(source), columns, schema=schema))
 
     def call_import(self, number: int, job: dict[str, Any]) -> Answer:
         """Like `phantomdb import`."""

@@ -4,9 +4,11 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.protocol.answers import Item
 from phantomdb.protocol.types import type_to_wire
 
 if TYPE_CHECKING:
@@ -16,43 +18,59 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.changes import RowBatch
 
 LOOK_S = 1.0                             # how soon a watch notices that it was closed
+POSITIONS_VERSION = 2                    # of the protocol: from then on an answer without an item has a position
+POSITIONS_PER_RETENTION = 4              # so that the last one is recent enough to resume from
+POSITION_S_MIN, POSITION_S_MAX = 0.2, 10.0
 
 
+@dataclass
 class Stream:
-    """`about`: names and types of its columns, if it has any."""
+    """`about`: names and types of its columns, or its first token. `position_at` gives what a client resumes from if it
+    has had all up to a commit timestamp; a live query has no such thing."""
 
-    def __init__(self, next_item: Callable[[float], Any], close: Callable[[], object], write: Callable[[Any], Any],
-                 about: Any = None) -> None:
-        self._next, self._write, self.close, self.about = next_item, write, close, about
-        self.is_over: Callable[[], bool] = lambda: False
+    database: Database
+    next: Callable[[float], Any]
+    close: Callable[[], object]
+    is_closed: Callable[[], bool]
+    write: Callable[[Any], Any]
+    position_at: Callable[[int], Any] | None = None
+    about: Any = None
 
-    def item(self, timeout_s: float) -> tuple[Any, bool]:
-        """(the next item or None, whether the stream has ended)"""
-        item = self._next(timeout_s)
-        return None if item is None else self._write(item), self.is_over()
+    def item(self, timeout_s: float, version: int) -> Item:
+        """A subscriber of a quiet table gets an answer without an item now and then, only for its position."""
+        if self.position_at is None or version < POSITIONS_VERSION:
+            return self._answer(self.next(timeout_s))
+        every_s = self.database.store.options.retention_s / POSITIONS_PER_RETENTION
+        item = self.next(min(timeout_s, POSITION_S_MAX, max(every_s, POSITION_S_MIN)))
+        if item is None:
+            timestamp = self.database.timestamp              # first: next() takes all that is committed by its start
+            item = self.next(0.0)
+            if item is None and not self.is_closed():
+                return Item(None, False, self.position_at(timestamp))
+        return self._answer(item)
+
+    def _answer(self, item: Any) -> Item:
+        return Item(None if item is None else self.write(item), self.is_closed())
 
 
 def opened(database: Database, session: Session, kind: str, arguments: tuple[Any, ...]) -> Stream:
     """Raises InvalidArgument and the errors of the subscription."""
     if kind == "live":
         query = session.frontend("sql").live(*arguments)
-        stream = Stream(query.next, query.close, _live_update,
-                        [list(query.names), [type_to_wire(type_) for type_ in query.types]])
-        stream.is_over = lambda: query.is_closed
-        return stream
+        return Stream(database, query.next, query.close, lambda: query.is_closed, _live_update,
+                      about=[list(query.names), [type_to_wire(type_) for type_ in query.types]])
     if kind == "changes":
         changes = database.changes(*arguments)
-        return Stream(changes.next, changes.close, _row_batch)
+        return Stream(database, changes.next, changes.close, lambda: changes.is_closed, _row_batch, int)
     if kind == "watch":
         return _watched(database, arguments[0] if arguments else None)
     if kind == "documents":
+        from phantomdb.frontends.document.watching import token_after
         collection, named = arguments
         documents = session.frontend("document")
         events = (documents if collection is None else documents.collection(collection)).watch(**named)
-        stream = Stream(events._poll, events.close,
-                        lambda event: [event, events.resume_token], events.resume_token)
-        stream.is_over = lambda: not events.alive
-        return stream
+        return Stream(database, events._poll, events.close, lambda: not events.alive,
+                      lambda event: [event, events.resume_token], token_after, events.resume_token)
     raise InvalidArgument(f"there is no subscription {kind!r}")
 
 
@@ -66,17 +84,16 @@ def _watched(database: Database, since: int | None) -> Stream:
         nonlocal token
         deadline = time.monotonic() + timeout_s
         while not closed.is_set():
-            left_s = max(deadline - time.monotonic(), 0.0)
+            left_s, newest = max(deadline - time.monotonic(), 0.0), database.timestamp
             batch = next(database.watch(token, timeout_s=min(left_s, LOOK_S)), None)
-            if batch is not None:
-                token = batch.timestamp
+            token = max(token, newest) if batch is None else batch.timestamp
+            if batch is not None or not left_s:
                 return batch
-            if not left_s:
-                break
         return None
 
     next(database.watch(token, timeout_s=0.0), None)         # raise FeedLost now rather than later
-    return Stream(next_item, closed.set, lambda batch: [batch.timestamp, [list(change) for change in batch.changes]])
+    return Stream(database, next_item, closed.set, closed.is_set,
+                  lambda batch: [batch.timestamp, [list(change) for change in batch.changes]], int)
 
 
 def _live_update(update: LiveUpdate) -> list[Any]:

@@ -1,0 +1,211 @@
+"""A shared database and its transactions, for asyncio.
+
+    async with phantomdb.aio.connect("shop") as db:
+        await db.sql("INSERT INTO item VALUES (?)", [1])
+        async with db.transaction() as txn:
+            await txn.sql("UPDATE item SET id = 2")
+
+When a task is cancelled, the server stops its running call, and rolls back its transaction.
+"""
+from __future__ import annotations
+
+import os
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Generator, Iterable
+from contextlib import asynccontextmanager
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar
+
+from phantomdb.client import api, statements
+from phantomdb.client.awaited.driver import ASYNCIO
+from phantomdb.client.awaited.streams import each
+from phantomdb.client.awaited.tasks import Tasks
+from phantomdb.client.key_values import KeyReader, KeyValue, RemoteSnapshot, Snapshot
+from phantomdb.client.pool import Pool
+from phantomdb.client.servers import target_of
+from phantomdb.client.sources import Awaited
+from phantomdb.client.statements import Parameters
+from phantomdb.client.streams import LiveFeed, keys_feed, rows_feed
+from phantomdb.client.turns import RUN_TIMEOUT_S, Attempts
+from phantomdb.client.upkeep import value_of
+from phantomdb.core.query.result import Row
+from phantomdb.core.storage.timestamps import AsOf
+from phantomdb.core.storage.transactions import Isolation
+from phantomdb.protocol.drivers import BLOCKING
+from phantomdb.protocol.servers import Target
+
+if TYPE_CHECKING:
+    from phantomdb.client.awaited.documents import AsyncCollection, AsyncDocuments
+    from phantomdb.core.query.live import LiveUpdate
+    from phantomdb.core.storage.feed import Batch
+    from phantomdb.core.tables.changes import RowBatch
+
+T = TypeVar("T")
+
+
+def connect(target: str | os.PathLike[str], *, key: str = "") -> AsyncDatabase:
+    """phantomdb.connect() for asyncio: async with phantomdb.aio.connect(...) as db"""
+    return AsyncDatabase(target_of(target, key=key))
+
+
+class AsyncKeyValue(KeyValue, Awaited):
+    def snapshot(self, as_of: AsOf = None) -> AsyncSnapshot:
+        """async with db.kv.snapshot() as snapshot: await snapshot.get(key)"""
+        return AsyncSnapshot(self._snapshot(as_of))
+
+
+class AsyncSnapshot(KeyReader, Awaited):
+    """Awaiting it instead of entering it gives a snapshot whose methods block."""
+
+    _source: Snapshot
+
+    def __init__(self, snapshot: Snapshot) -> None:
+        self._source = snapshot
+
+    @property
+    def timestamp(self) -> int:
+        return self._source.timestamp
+
+    async def __aenter__(self) -> Self:
+        await self._source.open()
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        self._source.connection.close()
+
+    def __await__(self) -> Generator[Any, None, RemoteSnapshot]:
+        snapshot = yield from self._source.open().__await__()
+        snapshot.connection.use(BLOCKING)
+        return RemoteSnapshot(snapshot)
+
+
+class _QueryMethods(api.QueryMethods, Awaited):
+    async def stream(self, text: str, parameters: Parameters = ()) -> AsyncGenerator[Row, None]:
+        """async for row in db.stream("SELECT ..."): like sql(), but it fetches a page at a time."""
+        async for row in await self._source.run(statements.rows, text, parameters):
+            yield row
+
+    def collection(self, name: str) -> AsyncCollection:
+        """The collection `name`, with the methods of PyMongo's collections."""
+        return self.documents.collection(name)
+
+    __getitem__ = collection
+
+    @property
+    def documents(self) -> AsyncDocuments:
+        from phantomdb.client.awaited.documents import AsyncDocuments
+        return AsyncDocuments(self._source, self._pool)
+
+
+class AsyncTransaction(api.TransactionMethods, _QueryMethods):
+    """Made by AsyncDatabase.transaction(): async with db.transaction() as txn"""
+
+    def __init__(self, pool: Pool, tasks: Tasks, isolation: Isolation) -> None:
+        self._pool, self._tasks, self.isolation = pool, tasks, isolation
+
+    def __getattr__(self, name: str) -> NoReturn:
+        if name in ("_source", "is_open"):
+            raise AttributeError("a transaction must be entered first: async with db.transaction() as txn")
+        super().__getattr__(name)
+
+    async def _begin(self, turn: int | None = None, holds: bool = False) -> Self:
+        self._source = await self._tasks.sessions().transaction()
+        await self._source.begin(self.isolation, turn, holds)
+        return self
+
+    @property
+    def kv(self) -> AsyncKeyValue:
+        return AsyncKeyValue(self._source)
+
+    async def commit(self) -> int:
+        """Applies all writes at once; returns the commit timestamp. RetryableConflict: nothing was applied."""
+        return await self._source.commit()
+
+    async def rollback(self) -> None:
+        """Ends the transaction without effect."""
+        await self._source.rollback()
+
+    @asynccontextmanager
+    async def savepoint(self) -> AsyncIterator[None]:
+        """A block whose writes are undone when it raises; the transaction goes on."""
+        mark = await self._source.mark()
+        try:
+            yield
+        except BaseException as error:
+            await self._source.rollback_to(mark, error)
+            raise
+
+    async def __aenter__(self) -> Self:
+        return self if "_source" in vars(self) and self.is_open else await self._begin()
+
+    async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None,
+                        traceback: TracebackType | None) -> None:
+        await self._source.end(error)
+
+
+class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
+    """Made by phantomdb.aio.connect(); use it with `async with`. Tasks may share it: each gets its own session."""
+
+    _source: Tasks
+
+    def __init__(self, target: Target) -> None:
+        self._start(target)
+
+    def _start(self, target: Target) -> None:
+        self._pool = Pool(target, ASYNCIO)
+        self._source = Tasks(self._pool)
+        self.kv = AsyncKeyValue(self._source, self._pool)
+
+    async def __aenter__(self) -> Self:
+        """Raises ConnectionLost, DatabaseLocked or Unauthorized."""
+        if self._pool.is_closed:
+            self._start(self._pool.target)
+        self._pool.give_back(await self._pool.take())
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Ends the connections; the database stays open for others."""
+        await self._pool.close()
+
+    @property
+    def timestamp(self) -> Awaitable[int]:
+        """await db.timestamp: the timestamp of the newest visible commit"""
+        timestamp: Awaitable[int] = self._source.run(value_of, "timestamp")
+        return timestamp
+
+    def transaction(self, *, isolation: Isolation = "serializable") -> AsyncTransaction:
+        return AsyncTransaction(self._pool, self._source, isolation)
+
+    async def run(self, function: Callable[[AsyncTransaction], Awaitable[T]], *,
+                  isolation: Isolation = "serializable", timeout_s: float = RUN_TIMEOUT_S) -> T:
+        """Awaits `function(txn)` in a transaction, and retries after a conflict, like run() of phantomdb.connect()."""
+        attempts = Attempts(self._pool.turns, function, timeout_s)
+        while True:
+            transaction = await self.transaction(isolation=isolation)._begin(*attempts.turn())
+            with attempts:
+                async with transaction:
+                    return await function(transaction)
+
+    def live(self, text: str, parameters: Parameters = ()) -> AsyncGenerator[LiveUpdate, None]:
+        """async for update in db.live("SELECT ...")"""
+        return each(LiveFeed(text, parameters), self._pool)
+
+    def changes(self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
+                ) -> AsyncGenerator[RowBatch, None]:
+        return each(rows_feed(tables, since, timeout_s), self._pool)
+
+    def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> AsyncGenerator[Batch, None]:
+        return each(keys_feed(from_ts, timeout_s), self._pool)
+
+    async def create_collection(self, name: str, **options: Any) -> AsyncCollection:
+        collection: AsyncCollection = await self.documents.create_collection(name, **options)
+        return collection
+
+    async def list_collection_names(self) -> list[str]:
+        names: list[str] = await self.documents.list_collection_names()
+        return names
+
+    def __repr__(self) -> str:
+        return f"<phantomdb.aio.connect({self.path!r}){' closed' if self._pool.is_closed else ''}>"

@@ -1,0 +1,230 @@
+"""The sessions of asyncio's tasks.
+
+A task keeps its session until it ends. A call belongs to the task that makes it, even if wait_for() or gather() runs it
+in another. Calls of one task that overlap get further connections, unless its session holds something: a transaction,
+a setting, a temporary table. Then they take turns on it.
+
+Thousands of tasks must not mean thousands of sockets, so
+
+- only BUSY_MAX tasks have a call or a transaction at a time, and others queue. If the queue stands still, those at work
+  may be waiting for one in the queue: then more are let in;
+- beyond SESSIONS_MAX, a task takes over the session that has rested longest, of those that hold nothing.
+"""
+from __future__ import annotations
+
+import asyncio
+import errno
+import resource
+import threading
+from collections import deque
+from collections.abc import Callable, Coroutine
+from functools import partial
+from typing import Any
+
+from phantomdb.client.awaited.driver import ASYNCIO, wake
+from phantomdb.client.connection import Connection
+from phantomdb.client.pool import Pool
+from phantomdb.client.sources import Operation, Source
+from phantomdb.client.transactions import Transaction
+from phantomdb.protocol.errors import ConnectionLost, Overloaded
+
+BUSY_MAX = 64
+SESSIONS_MAX = 256
+STALL_S = 0.1                            # for so long the queue may stand still
+LET_IN = 64                              # tasks, after each such time
+FULL_TIMEOUT_S = 30.0                    # the wait for a connection when no more can be opened
+FULL_PAUSE_S = 0.02
+
+
+class _Owner:
+    """A task, as far as its connections are concerned."""
+
+    def __init__(self) -> None:
+        self.connection: Connection | None = None
+        self.calls = 0                                       # that use this connection
+        self.others: list[Connection] = []                   # overlapping calls have left something in them
+        self.transactions = 0
+        self.has_ended = False
+
+
+class _Sessions:
+    """Of the tasks of one event loop."""
+
+    def __init__(self, pool: Pool, loop: asyncio.AbstractEventLoop) -> None:
+        self._pool, self.loop = pool, loop
+        self._owners: dict[asyncio.Task[Any], _Owner] = {}
+        self._resting: dict[_Owner, None] = {}               # their sessions hold nothing; the oldest first
+        self._busy = 0
+        self._queue: deque[asyncio.Future[bool]] = deque()
+        self._has_moved = self._is_watched = False           # the queue
+
+    def owner(self) -> _Owner:
+        """Of the running task."""
+        task = asyncio.current_task(self.loop)
+        if task is None:                                     # a callback of the loop
+            owner = _Owner()
+            owner.has_ended = True
+            return owner
+        if task not in self._owners:
+            self._owners[task] = _Owner()
+            task.add_done_callback(self._end)
+        return self._owners[task]
+
+    def _end(self, task: asyncio.Task[Any]) -> None:
+        owner = self._owners.pop(task)
+        owner.has_ended = True
+        self._resting.pop(owner, None)
+        while owner.others:
+            self._pool.give_back(owner.others.pop())
+        if owner.connection is not None and not owner.calls:
+            self._pool.give_back(owner.connection)
+            owner.connection = None
+
+    # ---------------------------------------------------------------- calls and transactions
+
+    async def call(self, owner: _Owner, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        connection = owner.connection
+        if connection is not None and connection.is_open and not (owner.calls and connection.session.is_plain):
+            self._resting.pop(owner, None)
+            self._busy += 1
+        else:
+            connection = await self._take(owner)
+            if not owner.calls and (owner.connection is None or not owner.connection.is_open):
+                owner.connection = connection
+        is_own = connection is owner.connection
+        owner.calls += is_own
+        try:
+            return await ASYNCIO.in_turn(connection.turn, operation, connection, *arguments, **named)
+        finally:
+            owner.calls -= is_own
+            if not is_own:
+                self._keep(owner, connection)
+            elif not owner.calls:
+                self._rest(owner, connection)
+            self._leave()
+
+    def _rest(self, owner: _Owner, connection: Connection) -> None:
+        if owner.has_ended:
+            owner.connection = None
+            self._pool.give_back(connection)
+        elif connection.is_plain:
+            self._resting[owner] = None
+
+    def _keep(self, owner: _Owner, connection: Connection) -> None:
+        """After an overlapping call. What it has left in its session, a lock for example, lasts as long as the task."""
+        if owner.has_ended or connection.session.is_plain:
+            self._pool.give_back(connection)
+        elif owner.calls or (owner.connection is not None and not owner.connection.session.is_plain):
+            owner.others.append(connection)
+        else:
+            if owner.connection is not None:
+                self._resting.pop(owner, None)
+                self._pool.give_back(owner.connection)
+            owner.connection = connection
+
+    async def transaction(self) -> Transaction:
+        """Yet to begin."""
+        owner = self.owner()
+        connection = await self._take(owner)
+        owner.transactions += 1
+        return Transaction(connection, partial(self._release, owner))
+
+    def _release(self, owner: _Owner, connection: Connection) -> None:
+        owner.transactions -= 1
+        self._pool.give_back(connection)
+        if not self.loop.is_closed():                        # a finalizer may call this
+            self._leave()
+
+    async def _take(self, owner: _Owner) -> Connection:
+        """A connection for the caller alone, who must _leave() afterwards."""
+        is_awaited = owner.transactions or not (owner.connection is None or owner.connection.session.is_plain)
+        if is_awaited or (self._busy < BUSY_MAX and not self._queue):    # others may wait for what it holds
+            self._busy += 1
+        else:
+            await self._wait_in_queue()
+        try:
+            return self._pool.take_idle() or (
+                self._take_over() if len(self._pool) >= SESSIONS_MAX else None) or await self._open()
+        except BaseException:
+            self._leave()
+            raise
+
+    def _take_over(self) -> Connection | None:
+        for owner in self._resting:
+            del self._resting[owner]
+            connection, owner.connection = owner.connection, None
+            return connection if connection is not None and connection.is_open else None
+        return None
+
+    async def _open(self) -> Connection:
+        """If the server or this process has no room for another connection, it waits for one that there is."""
+        deadline_s = self.loop.time() + FULL_TIMEOUT_S
+        while True:
+            try:
+                return await self._pool.take()
+            except (Overloaded, ConnectionLost) as error:
+                is_full = isinstance(error, Overloaded) or error.errno in (errno.EMFILE, errno.ENFILE)
+                if not is_full or not (self._resting or self._busy > 1) or self.loop.time() > deadline_s:
+                    raise
+            if (connection := self._pool.take_idle() or self._take_over()) is not None:
+                return connection
+            await asyncio.sleep(FULL_PAUSE_S)
+
+    # ---------------------------------------------------------------- the queue
+
+    async def _wait_in_queue(self) -> None:
+        self._queue.append(future := self.loop.create_future())
+        if not self._is_watched:
+            self._is_watched = True
+            self.loop.call_later(STALL_S, self._watch)
+        try:
+            await future
+        except BaseException:
+            if not future.cancel() and not future.cancelled():           # it was let in already
+                self._leave()
+            raise
+
+    def _leave(self) -> None:
+        self._busy -= 1
+        self._has_moved |= self._let_in(BUSY_MAX - self._busy)
+
+    def _let_in(self, count: int) -> bool:
+        before = self._busy
+        while self._queue and self._busy < before + count:
+            if not (future := self._queue.popleft()).done():
+                self._busy += 1
+                wake(future)
+        return self._busy > before
+
+    def _watch(self) -> None:
+        if not self._has_moved:                              # half of the process's files are left to the program
+            self._let_in(LET_IN if self._busy + LET_IN <= resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2 else 1)
+        self._has_moved, self._is_watched = False, bool(self._queue)
+        if self._is_watched:
+            self.loop.call_later(STALL_S, self._watch)
+
+
+class Tasks(Source):
+    """For any event loop."""
+
+    def __init__(self, pool: Pool) -> None:
+        self._pool, self._local = pool, threading.local()
+
+    def sessions(self) -> _Sessions:
+        """Of the running loop. Raises RuntimeError if there is none."""
+        loop = asyncio.get_running_loop()
+        sessions: _Sessions | None = getattr(self._local, "sessions", None)
+        if sessions is None or sessions.loop is not loop:
+            sessions = self._local.sessions = _Sessions(self._pool, loop)
+        return sessions
+
+    def apply(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        try:
+            sessions = self.sessions()
+        except RuntimeError:                                 # asyncio.run(db.sql(...))
+            return _later(partial(self.apply, operation, arguments, named))
+        return sessions.call(sessions.owner(), operation, arguments, named)
+
+
+async def _later(call: Callable[[], Coroutine[Any, Any, Any]]) -> Any:
+    return await call()

@@ -1,0 +1,220 @@
+"""Finding the server that takes calls, and telling when it no longer does.
+
+Silence alone proves nothing, since the statement or the network may be slow. So a connection that waits asks:
+
+    quiet for 0.5 s --> PING --> no PONG for 0.5 s --> the other servers: "hello" --> another node leads: go there
+
+docs/protocol.md has the rule, under "Silence and slowness".
+"""
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import itertools
+import struct
+import termios
+import time
+from collections import defaultdict
+from typing import Any
+
+from phantomdb.client.servers import FolderServer
+from phantomdb.core.errors import PhantomError
+from phantomdb.protocol import link
+from phantomdb.protocol.answers import VERSION, Done, Failure, Welcome
+from phantomdb.protocol.drivers import Driver
+from phantomdb.protocol.errors import ConnectionLost, NotLeader, error_of
+from phantomdb.protocol.servers import Server, Target, host_of
+from phantomdb.protocol.sockets import Address
+from phantomdb.protocol.transport import Patience, Transport, within
+
+QUIET_S = 0.5                            # before a PING, and then before other servers are asked
+OWN_PING_S = 10.0                        # for so long a PONG on another connection to the same server will do
+ASK_PAUSE_S = 0.1
+ASK_TIMEOUT_S, LONGEST_ASK_TIMEOUT_S = 0.5, 2.0
+SILENCE_MAX_S = 60.0
+HINTS_MAX = 5                            # redirects before pausing between them
+HINT_PAUSE_S = 0.05
+ELECTION_TIMEOUT_S = 5.0                 # for finding a leader
+
+
+class _Health:
+    """What the connections of one client have found out about a server. Times are monotonic."""
+
+    def __init__(self) -> None:
+        self.heard_s = self.replaced_s = self.asked_s = float("-inf")
+        self.is_asked_about = False                          # one connection asks for all
+        self.timeout_s = ASK_TIMEOUT_S                       # when it is asked about another
+
+
+class Dialer:
+    """Makes the connections of one client. Thread-safe."""
+
+    def __init__(self, target: Target) -> None:
+        self.target = target
+        self.is_cluster = False
+        self.health: defaultdict[Address, _Health] = defaultdict(_Health)
+
+    async def dial(self, driver: Driver, greeting: dict[str, Any]) -> tuple[Transport, Welcome]:
+        """A connection whose `hello`, with these further fields, was answered. Raises ConnectionLost, and a server's
+        errors such as Unauthorized."""
+        servers, greeting = self.target.servers, {**greeting, **self.target.options}
+        if isinstance(servers, FolderServer):
+            if servers.in_order():
+                with contextlib.suppress(ConnectionLost):
+                    return await self._dial_any(driver, greeting)
+            await driver.slowly(servers.find)
+        deadline = time.monotonic() + ELECTION_TIMEOUT_S
+        for hints in itertools.count(1):
+            try:
+                return await self._dial_any(driver, greeting)
+            except NotLeader as error:
+                if time.monotonic() > deadline:
+                    raise ConnectionLost(f"no server takes calls: {error}") from None
+            if hints >= HINTS_MAX:                           # they name a dead leader, or each other
+                await driver.sleep(HINT_PAUSE_S)
+        raise AssertionError
+
+    async def _dial_any(self, driver: Driver, greeting: dict[str, Any]) -> tuple[Transport, Welcome]:
+        """Tries each server once, until one answers."""
+        servers = self.target.servers
+        errors: dict[Server, ConnectionLost] = {}
+        while untried := [server for server in servers.in_order() if server not in errors]:
+            try:
+                transport, welcome = await self._greet(untried[0], driver, greeting, Watch(self, driver).wait)
+            except ConnectionLost as error:
+                errors[untried[0]] = error
+                servers.avoid(untried[0].address)
+            except NotLeader as error:
+                self.follow(error, untried[0].address)
+                raise
+            else:
+                servers.prefer(untried[0])
+                servers.learn(welcome.nodes)
+                self.is_cluster = bool(welcome.nodes)
+                return transport, welcome
+        first, *others = errors.values()
+        raise ConnectionLost("; ".join(map(str, errors.values()))) if others else first
+
+    async def _greet(self, server: Server, driver: Driver, greeting: dict[str, Any], patience: Patience
+                     ) -> tuple[Transport, Welcome]:
+        transport = Transport(server.address, server.key, driver)
+        await transport.open(patience)
+        try:
+            transport.send([0, "hello", {"version": VERSION, "key": self.target.key, "database": self.target.database,
+                                         **greeting}])
+            answer = await transport.answer(0, patience)
+            if answer[1] == Failure.status:
+                raise error_of(Failure.of(answer).error)
+            welcome = Welcome.of(Done.of(answer).value)
+            if self.is_cluster and not welcome.nodes:        # it has lost its disk, and come back as an empty database
+                raise transport.lost("it is no longer a node of the cluster")
+        except BaseException:
+            transport.close()
+            raise
+        if welcome.address is None and welcome.nodes:        # a node of version 1
+            with contextlib.suppress(OSError):
+                place = transport.socket.getpeername()[:2]
+                welcome.address = next((node for node, _ in welcome.nodes
+                                        if host_of(node) in (place, server.address)), None)
+        transport.message_bytes_max = welcome.message_bytes_max
+        return transport, welcome
+
+    def follow(self, error: NotLeader, address: Address) -> None:
+        """Prefer the leader that a server has named, or else the next server."""
+        if error.leader:
+            self.target.servers.go_to(error.leader)
+        else:
+            self.target.servers.avoid(address)
+
+    async def ask_about(self, driver: Driver, address: Address, own: Welcome | None) -> None:
+        """Asks the other servers whether the silent one at `address` was replaced, and notes it in its health. `own` is
+        its answer to `hello`; without one, any server that answers replaces it."""
+        health, servers = self.health[address], self.target.servers
+        if health.is_asked_about or time.monotonic() - health.asked_s < ASK_PAUSE_S:
+            return
+        health.is_asked_about = True
+        try:
+            found = await self._leader(driver, address, self.target.options if own is None else {})
+        finally:
+            health.is_asked_about, health.asked_s = False, time.monotonic()
+        if found is None:
+            return
+        leader, welcome = found
+        if own is None or (own.address in welcome.down if self.target.options.get("read") == "nearest" else
+                           welcome.address not in (None, own.address)):
+            servers.avoid(address)
+            servers.prefer(leader)
+            health.replaced_s = time.monotonic()
+
+    async def _leader(self, driver: Driver, silent: Address, greeting: dict[str, Any]
+                      ) -> tuple[Server, Welcome] | None:
+        """The server besides the silent one that answers `hello`, if there is one."""
+        waiting = [server for server in self.target.servers.in_order() if server.address != silent]
+        waiting.sort(key=lambda server: self.health[server.address].timeout_s)       # others may be silent, too
+        while waiting:
+            server = waiting.pop(0)
+            health = self.health[server.address]
+            try:
+                transport, welcome = await self._greet(server, driver, greeting, within(health.timeout_s))
+            except NotLeader as error:
+                if error.leader:
+                    named = host_of(error.leader)
+                    if named == silent:
+                        return None
+                    waiting.sort(key=lambda other: other.address != named)
+            except PhantomError:
+                health.timeout_s = min(2 * health.timeout_s, LONGEST_ASK_TIMEOUT_S)
+            else:
+                transport.close()
+                return server, welcome
+        return None
+
+
+class Watch:
+    """The Patience of one connection. `welcome` is None while it is being made."""
+
+    def __init__(self, dialer: Dialer, driver: Driver, welcome: Welcome | None = None) -> None:
+        self._dialer, self._driver, self._welcome = dialer, driver, welcome
+
+    async def wait(self, transport: Transport) -> None:
+        """Raises ConnectionLost if the server was replaced, or stays silent."""
+        if await transport.becomes_ready(QUIET_S):
+            return
+        health, began_s = self._dialer.health[transport.address], time.monotonic()
+        while transport.is_greeted:
+            now_s = time.monotonic()
+            if now_s - health.heard_s > QUIET_S or now_s - began_s > OWN_PING_S:
+                transport.ping()
+                if await transport.becomes_ready(QUIET_S):
+                    health.heard_s = time.monotonic()
+                    return
+                break
+            if await transport.becomes_ready(QUIET_S):
+                return
+        await self._wait_in_doubt(transport, health)
+
+    async def _wait_in_doubt(self, transport: Transport, health: _Health) -> None:
+        began_s = moved_s = time.monotonic()
+        silence_s = link.CONNECT_TIMEOUT_S if self._welcome is None else SILENCE_MAX_S
+        queued_bytes = _queued_bytes(transport)
+        while True:
+            if self._welcome is None or self._welcome.address is not None:
+                await self._dialer.ask_about(self._driver, transport.address, self._welcome)
+            is_replaced = health.replaced_s >= began_s
+            if await transport.becomes_ready(0 if is_replaced else ASK_PAUSE_S):
+                return
+            if is_replaced:
+                raise transport.lost("another node has taken its place")
+            before, queued_bytes = queued_bytes, _queued_bytes(transport)
+            if queued_bytes < before:                        # a slow link is still carrying the call
+                moved_s = time.monotonic()
+            if time.monotonic() - moved_s > silence_s:
+                raise transport.lost("timed out")
+
+
+def _queued_bytes(transport: Transport) -> int:
+    """What the system has taken, and the other side has yet to acknowledge; 0 where it does not tell."""
+    try:
+        return int(struct.unpack("i", fcntl.ioctl(transport.socket.fileno(), termios.TIOCOUTQ, bytes(4)))[0])
+    except (OSError, ValueError):
+        return 0

@@ -1,0 +1,60 @@
+"""load(): Arrow data, frames and files of any size."""
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import IO, Any
+
+from phantomdb.client import files, statements
+from phantomdb.client.connection import Connection
+from phantomdb.client.upkeep import value_of
+from phantomdb.protocol.errors import AnswerLost
+
+UPLOADS_VERSION = 2                      # of the protocol: from then on "load" takes an uploaded file
+IN_MEMORY_BYTES = 64 << 20               # of the encoded data; more waits in a temporary file
+ONE_CALL_BYTES = 1 << 16                 # more is uploaded in pieces
+BATCH_BYTES = 16 << 20                   # the server holds one batch at a time
+
+
+async def load(connection: Connection, table: str, data: Any, columns: Sequence[str] | None = None, *,
+               schema: str = "public", create: bool = False, **form: Any) -> int:
+    """Adds the rows of an Arrow table or reader, a pandas or polars frame, or a file, like Database.load()."""
+    if isinstance(data, str | os.PathLike):
+        from phantomdb.core.query.transfer.files import opened
+        from phantomdb.core.query.transfer.importing import load_job, loaded_rows
+        with opened(os.fspath(data)) as source:
+            job = load_job(table, os.fspath(data), columns, schema, create, form)
+            return loaded_rows(await files.import_(connection, source, job))
+    import tempfile
+
+    from phantomdb.core.query.transfer.load import new_table, reader_of
+    reader = await connection.driver.slowly(reader_of, data)
+    if create:
+        reader, definition = new_table(table, reader, columns, schema)
+        await statements.sql(connection, definition)
+    named = None if columns is None else list(columns)
+    with tempfile.SpooledTemporaryFile(IN_MEMORY_BYTES) as file:
+        row_count = await connection.driver.slowly(_write, reader, file)
+        is_large = file.tell() > ONE_CALL_BYTES
+        file.seek(0)
+        with suppress(AnswerLost):                           # all rows were added, or the error would differ
+            if is_large and connection.version >= UPLOADS_VERSION:
+                row_count = await files.with_upload(
+                    connection, [file], lambda number, _: value_of(connection, "load", table, number, named, schema))
+            else:
+                row_count = await value_of(connection, "load", table, file.read(), named, schema)
+    return row_count
+
+
+def _write(reader: Any, file: IO[bytes]) -> int:
+    """Writes an Arrow stream, and returns the number of rows."""
+    import pyarrow as pa
+    row_count = 0
+    with pa.ipc.new_stream(file, reader.schema) as writer:
+        for batch in reader:
+            step = max(1, batch.num_rows * BATCH_BYTES // max(1, batch.nbytes))
+            for start in range(0, batch.num_rows, step):
+                writer.write_batch(batch.slice(start, step))
+            row_count += batch.num_rows
+    return row_count

@@ -1,0 +1,65 @@
+"""Where a method gets its connection, and how one coroutine becomes a method of both the blocking and the awaited API.
+
+    async def get(connection, key): ...         an operation, written once
+    class KeyValue(Api):  get = method(get)     kv.get(key) waits, or gives a coroutine: its Source decides
+
+A Source is a thread's session (threads.py), a task's (awaited/tasks.py), a transaction, or one connection.
+"""
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Coroutine
+from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
+
+from phantomdb.client.connection import Connection
+
+P = ParamSpec("P")
+T = TypeVar("T")
+T_co = TypeVar("T_co", covariant=True)
+Operation = Callable[..., Coroutine[Any, Any, Any]]
+
+
+class Source:
+    def apply(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        """Runs operation(connection, ...) in the connection's turn; returns as Driver.finish() does."""
+        raise NotImplementedError
+
+    def run(self, operation: Operation, /, *arguments: Any, **named: Any) -> Any:
+        return self.apply(operation, arguments, named)
+
+
+class Only(Source):
+    """The Source that is one connection."""
+
+    def __init__(self, connection: Connection) -> None:
+        self.connection = connection
+
+    def apply(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        connection = self.connection
+        return connection.driver.run(connection.turn, operation, connection, arguments, named)
+
+
+class Api:
+    """An object of the API."""
+
+    _source: Source
+
+
+class Awaited:
+    """Marks an object of the API whose Source gives coroutines."""
+
+
+class Method(Protocol[P, T_co]):
+    @overload
+    def __get__(self, instance: Awaited, owner: type) -> Callable[P, Coroutine[Any, Any, T_co]]: ...
+    @overload
+    def __get__(self, instance: object, owner: type) -> Callable[P, T_co]: ...
+
+
+def method(operation: Callable[Concatenate[Connection, P], Coroutine[Any, Any, T]]) -> Method[P, T]:
+    """The operation as a method of an Api."""
+    @functools.wraps(operation)
+    def call(self: Api, /, *arguments: Any, **named: Any) -> Any:
+        return self._source.apply(operation, arguments, named)
+
+    return cast("Method[P, T]", call)

@@ -1,0 +1,116 @@
+"""SQL and GraphQL, as operations on a connection."""
+from __future__ import annotations
+
+import copy
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from phantomdb.client import files
+from phantomdb.client.connection import Connection, Statement
+from phantomdb.client.pages import Items, Paged, Rest
+from phantomdb.client.rows import RemoteRows, rows_of
+from phantomdb.client.states import NONE
+from phantomdb.client.texts import Effect, effects_of
+from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.query.result import Result, Row
+from phantomdb.protocol.answers import Done, Rows
+from phantomdb.protocol.errors import NotSendable
+from phantomdb.protocol.types import type_of_wire
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.graphql.frontend import GraphqlResult
+
+Parameters = Sequence[Any] | Mapping[str, Any]
+_CHANGES = ("INSERT", "UPDATE", "DELETE", "MERGE")           # tags
+
+
+async def sql(connection: Connection, text: str, parameters: Parameters = ()) -> Result:
+    """Runs SQL, like Database.sql()."""
+    statement = connection.statements.get(text)
+    try:
+        if statement is None:
+            answer = await _first_run(connection, text, parameters)
+        else:
+            answer = Rows.of(await connection.call("run", statement.number, parameters))
+    except NotSendable as error:
+        raise FeatureNotSupported(str(error)) from None
+    connection.notices = answer.notices
+    if answer.state != connection.session.reported or answer.settings is not None:
+        connection.learn(answer)
+    if statement is None or answer.names is not None or answer.statement is not None:
+        statement = _described(connection, text, answer)
+    rows: Any = answer.rows
+    if rows is None:
+        return Result(tag=answer.tag, row_count=answer.row_count)
+    if answer.rest is None:
+        return Result(statement.names, statement.types, rows, None, answer.tag, answer.row_count)
+    again = None
+    if connection.session.transaction is NONE and set(effects_of(text)) == {Effect.READS}:
+        again = partial(_again, text, copy.copy(parameters), statement, connection.number)
+    source = RemoteRows(statement.names, statement.types, rows, _rest_of(connection, answer, answer.rest), again)
+    if connection.driver.gives_coroutines:                   # the methods of a Result cannot be awaited
+        await source.fetch_all(connection)
+    return Result(statement.names, statement.types, None, source, answer.tag, answer.row_count)
+
+
+async def _first_run(connection: Connection, text: str, parameters: Parameters) -> Rows:
+    if (answer := await files.copy(connection, text, parameters)) is not None:
+        return answer
+    return Rows.of(await connection.call("sql", text, parameters))
+
+
+def _described(connection: Connection, text: str, answer: Rows) -> Statement:
+    """The columns that an answer has sent, which are kept if the server knows the text by a number."""
+    known = connection.statements.get(text)
+    number = answer.statement if known is None or answer.statement is not None else known.number
+    statement = Statement(number or 0, tuple(answer.names or ()), tuple(map(type_of_wire, answer.types or ())))
+    if number is not None:
+        connection.statements[text] = statement
+    return statement
+
+
+def _rest_of(connection: Connection, answer: Rows, number: int) -> Rest:
+    return Rest(connection, number, has_written=answer.tag.startswith(_CHANGES))
+
+
+async def _again(text: str, parameters: Parameters, statement: Statement, number: int, connection: Connection,
+                 own_calls: int) -> tuple[Items, Rest | None] | None:
+    """Repeats the call `number`, unless others than those for its pages have followed. Under the same number a query
+    that has written by a function is not run twice."""
+    if not connection.is_open or connection.transport is not None or connection.number != number + own_calls:
+        return None
+    answer = Rows.of(await connection.call("sql", text, parameters, number=number))
+    connection.learn(answer)
+    if _described(connection, text, answer)[1:] != statement[1:]:
+        return None
+    return answer.rows or [], None if answer.rest is None else _rest_of(connection, answer, answer.rest)
+
+
+async def rows(connection: Connection, text: str, parameters: Parameters = ()) -> Paged[Row]:
+    """The rows of a statement, to be read once."""
+    try:
+        answer = await _first_run(connection, text, parameters)
+    except NotSendable as error:
+        raise FeatureNotSupported(str(error)) from None
+    connection.learn(answer)
+    statement = _described(connection, text, answer)
+    return Paged(answer.rows or [], None if answer.rest is None else _rest_of(connection, answer, answer.rest),
+                 partial(rows_of, statement.names, statement.types))
+
+
+async def many(connection: Connection, text: str, parameters: Sequence[Parameters]) -> int:
+    """Runs a change for each row of parameters, and returns the number of changed rows."""
+    count: int = Done.of(await connection.call("many", text, parameters)).value
+    return count
+
+
+async def graphql(connection: Connection, text: str, variables: Mapping[str, Any] | None = None,
+                  operation_name: str | None = None) -> GraphqlResult:
+    """Runs a GraphQL operation, like Database.graphql()."""
+    import msgspec
+
+    from phantomdb.frontends.graphql.frontend import GraphqlResult
+    json = Done.of(await connection.call("graphql", text, variables, operation_name)).value
+    response = msgspec.json.decode(json)
+    return GraphqlResult(json, response.get("errors"), response.get("extensions"))

@@ -1,0 +1,78 @@
+"""The states of a connection, and of its session at the server. Nothing here sends or waits.
+
+                     "begin"            the connection is lost              rollback; commit, which fails
+    NONE ----------> BEGUN ---------------------------------> LOST --------------------------------------> NONE
+         ----------> BLOCK <--> FAILED_BLOCK ---------------> LOST_BLOCK
+            BEGIN           an error; ROLLBACK TO
+"""
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import Enum
+from typing import Any
+
+from phantomdb.client.texts import Effect, effects_of
+from phantomdb.protocol.answers import STATES, State
+
+
+class ConnectionState(Enum):
+    IDLE = "idle"                        # with a socket, or about to get one with the next call
+    CALLING = "calling"
+    CLOSED = "closed"
+    FORKED = "forked"                    # it belongs to the parent process
+
+
+class TransactionState(Enum):
+    NONE = "none"
+    BEGUN = "begun"                      # by the call "begin"
+    BLOCK = "block"                      # by the statement BEGIN
+    FAILED_BLOCK = "failed block"
+    LOST = "lost"                        # the server has rolled it back, and the program has yet to end it
+    LOST_BLOCK = "lost block"
+
+
+NONE, BEGUN, BLOCK, FAILED_BLOCK, LOST, LOST_BLOCK = TransactionState      # a global is quicker than a member
+_OF_CALLS = {"commit": Effect.COMMITS, "rollback": Effect.ROLLS_BACK}
+
+
+class SessionState:
+    """What a client knows of its session."""
+
+    def __init__(self) -> None:
+        self.transaction = NONE
+        self.is_lost = False                                 # the transaction, or what the session held
+        self.holds_state = False                             # temporary tables or the like, from outside a transaction
+        self.reported = 0                                    # the number of the State in the last answer
+        self.settings: dict[str, str] = {}                   # made by SET outside transactions
+        self.isolation: str | None = None                    # for transactions that BEGIN starts
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether any new session would do as well."""
+        return self.transaction is NONE and not (self.holds_state or self.is_lost or self.settings or self.isolation)
+
+    def report(self, number: int) -> None:
+        """Takes the state from an answer."""
+        self.reported, state = number, STATES[number % len(STATES)]
+        if self.transaction is BEGUN:                        # it has a session of its own
+            return
+        self.transaction = FAILED_BLOCK if State.FAILED in state else BLOCK if State.IN_TRANSACTION in state else NONE
+        if self.transaction is NONE:
+            self.holds_state = State.HOLDS_STATE in state
+
+    def lose(self) -> None:
+        """The connection is gone, and the server's session with it."""
+        self.reported = -1
+        if self.transaction is not NONE:
+            self.transaction = LOST if self.transaction in (BEGUN, LOST) else LOST_BLOCK
+        self.is_lost = self.transaction is not NONE or self.holds_state
+
+    def end_transaction(self) -> None:
+        self.is_lost = self.is_lost and self.holds_state
+        self.transaction = NONE
+
+    def effects(self, name: str, arguments: Sequence[Any]) -> list[Effect]:
+        """What a call does to the transaction, statement by statement."""
+        if name in ("sql", "script") and self.transaction not in (BEGUN, LOST):
+            return effects_of(arguments[0])
+        return [_OF_CALLS.get(name, Effect.OTHER)]

@@ -1,0 +1,54 @@
+"""The sessions of the blocking client: one for each thread, or greenlet."""
+from __future__ import annotations
+
+import threading
+from typing import Any
+
+from phantomdb.client.connection import CALLING, IDLE, Connection
+from phantomdb.client.pool import Pool
+from phantomdb.client.sources import Operation, Source
+from phantomdb.protocol._ext.coroutines import finish_in_turn
+from phantomdb.protocol.drivers import BLOCKING
+
+
+class _Lease:
+    """Gives a connection back when its thread ends."""
+
+    def __init__(self, pool: Pool, connection: Connection) -> None:
+        self._pool, self._connection = pool, connection
+
+    def __del__(self) -> None:
+        self._pool.give_back(self._connection)
+
+
+class Threads(Source):
+    def __init__(self, pool: Pool) -> None:
+        self._pool, self._local = pool, threading.local()
+
+    def apply(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        connection: Connection | None = getattr(self._local, "connection", None)
+        if connection is None or connection.state is not IDLE:
+            connection = self.connection()
+        return finish_in_turn(connection.turn, operation, connection, arguments, named)
+
+    def connection(self) -> Connection:
+        """This thread's."""
+        connection: Connection | None = getattr(self._local, "connection", None)
+        if connection is None or not connection.is_open:
+            if type(self._local) is not threading.local:     # gevent has patched this process since
+                self._local = threading.local()
+            connection = self._local.connection = BLOCKING.finish(self._pool.take())
+            self._local.lease = _Lease(self._pool, connection)
+        elif connection.state is CALLING and _is_calling_here(connection):
+            return BLOCKING.finish(self._pool.take())        # a separate one for the signal handler
+        return connection
+
+
+def _is_calling_here(connection: Connection) -> bool:
+    """Whether this thread is waiting for an answer, which means that a signal handler has interrupted it."""
+    if not connection.turn.acquire(blocking=False):
+        return False
+    try:
+        return connection.state is CALLING
+    finally:
+        connection.turn.release()

@@ -1,0 +1,122 @@
+"""A transaction on a connection of its own, from "begin" to its end."""
+from __future__ import annotations
+
+from collections.abc import Callable, Coroutine
+from typing import Any
+
+from phantomdb.client.connection import Connection
+from phantomdb.client.sources import Operation, Source
+from phantomdb.client.states import BEGUN, NONE
+from phantomdb.core.errors import TransactionClosed
+from phantomdb.core.storage.transactions import Isolation
+from phantomdb.protocol.answers import Done
+from phantomdb.protocol.errors import TransactionLost
+
+
+class Transaction(Source):
+    """`release` gets the connection when the transaction has ended, however that was."""
+
+    def __init__(self, connection: Connection, release: Callable[[Connection], None]) -> None:
+        self.connection: Connection | None = connection      # None once its end has begun
+        self._driver, self._release = connection.driver, release
+        self.snapshot_timestamp = 0
+        self.commit_timestamp: int | None = None
+
+    def own(self) -> Connection:
+        if self.connection is None:
+            raise TransactionClosed
+        return self.connection
+
+    def apply(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        if self._driver.gives_coroutines:
+            return self._awaited(operation, arguments, named)
+        connection = self.connection or self.own()
+        return self._driver.run(connection.turn, operation, connection, arguments, named)
+
+    async def _awaited(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        connection = self.own()                              # not earlier: a coroutine may start after the end
+        return await self._driver.run(connection.turn, operation, connection, arguments, named)
+
+    async def begin(self, isolation: Isolation, turn: int | None = None, holds: bool = False) -> None:
+        """`turn` and `holds` are those of turns.py."""
+        connection = self.own()
+        try:
+            answer = await connection.call("begin", isolation, turn, *((True,) if holds else ()))
+        except BaseException:
+            self.abandon()
+            raise
+        connection.session.transaction, self.snapshot_timestamp = BEGUN, Done.value_of(answer)
+
+    async def commit(self) -> int:
+        connection = self.own()
+        timestamp: int = await self._end(connection, connection.call, "commit")
+        self.commit_timestamp = timestamp
+        return timestamp
+
+    async def rollback(self, error: BaseException | None = None) -> None:
+        """After an `error` that has cancelled or timed out the work, it does not wait long for the server."""
+        connection = self.connection
+        if connection is None or not connection.is_open or isinstance(error, GeneratorExit):
+            self.abandon()                                   # a generator that is being closed may be unable to await
+        elif error is None or (isinstance(error, Exception) and not connection.was_interrupted):
+            await self._end(connection, connection.call, "rollback")
+        else:
+            await self._end(connection, connection.call_briefly, "rollback")
+
+    def end(self, error: BaseException | None) -> Coroutine[Any, Any, object]:
+        """At the end of a `with` block."""
+        return self.commit() if error is None and self.connection is not None else self.rollback(error)
+
+    async def _end(self, connection: Connection, call: Operation, name: str) -> Any:
+        """If the server may still have the transaction afterwards, the connection is closed, which ends it there. That
+        takes no await, so it also works in a task whose every await is cancelled."""
+        self.connection = None
+        try:
+            answer = await self._driver.in_turn(connection.turn, call, name)
+        except BaseException as error:
+            if connection.session.transaction is BEGUN and not _is_refused_commit(name, error):
+                connection.close()
+            raise
+        finally:
+            connection.session.transaction = NONE
+            self._release(connection)
+        return Done.value_of(answer)
+
+    def abandon(self) -> None:
+        """Leaves the rollback to the server."""
+        connection, self.connection = self.connection, None
+        if connection is not None:
+            connection.close()
+            self._release(connection)
+
+    async def mark(self) -> int:
+        """Begins a savepoint."""
+        connection = self.own()
+        mark: int = Done.of(await self._driver.in_turn(connection.turn, connection.call, "mark")).value
+        return mark
+
+    async def rollback_to(self, mark: int, error: BaseException) -> None:
+        """Undoes a savepoint whose block has raised."""
+        connection = self.connection
+        if connection is None or not connection.is_open:
+            return
+        if connection.was_interrupted or not isinstance(error, Exception):       # the caller has been told to stop
+            connection.post("rollback_to", mark)
+            return
+        try:
+            await self._driver.in_turn(connection.turn, connection.call, "rollback_to", mark)
+        except TransactionLost:                              # the next call says so, too
+            pass
+        except Exception:                                    # the savepoint's writes must never be committed
+            self.abandon()
+            raise
+        except BaseException:                                # cancelled, perhaps before it was sent
+            connection.post("rollback_to", mark)
+            raise
+
+    __del__ = abandon
+
+
+def _is_refused_commit(name: str, error: BaseException) -> bool:
+    """A conflict is the one error that is frequent, and after which the server has certainly ended the transaction."""
+    return name == "commit" and getattr(error, "code", None) == "conflict"

@@ -1,0 +1,65 @@
+"""What a database does besides statements, as operations on a connection."""
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from typing import Any
+
+from phantomdb.client.connection import Connection
+from phantomdb.core.errors import PhantomError
+from phantomdb.protocol.answers import Done
+
+
+class EmbeddedOnly(PhantomError, AttributeError):
+    """Only the process that has the database open can do this."""
+
+    code = "embedded_only"
+
+
+async def value_of(connection: Connection, *call: Any) -> Any:
+    """Of a call whose answer is "done"."""
+    return Done.value_of(await connection.call(*call))
+
+
+async def outcome(connection: Connection, identity: str) -> bool:
+    """Whether a call with an unknown outcome took effect; `identity` is the `id` of its CommitUnknown. Raises
+    AnswerLost if that is no longer known, after a day or so."""
+    session, _, number = identity.partition("-")
+    return await value_of(connection, "outcome", bytes.fromhex(session), int(number)) is not None
+
+
+async def stats(connection: Connection) -> dict[str, Any]:
+    """Figures of the server's database."""
+    figures: dict[str, Any] = await value_of(connection, "database", "stats")
+    return figures
+
+
+async def sync(connection: Connection) -> None:
+    """Returns when all commits are on the disk."""
+    await connection.call("database", "sync")
+
+
+async def flush(connection: Connection) -> None:
+    """Writes what is in memory to tables."""
+    await connection.call("database", "flush")
+
+
+async def compact(connection: Connection) -> None:
+    """Merges everything into the bottom level."""
+    await connection.call("database", "compact")
+
+
+async def verify(connection: Connection, progress: Callable[[str, int, int], object] | None = None) -> dict[str, int]:
+    """Checks all files, like Database.verify()."""
+    if progress is not None:
+        raise EmbeddedOnly("verify() cannot report progress here; `phantomdb verify` shows it")
+    counts: dict[str, int] = await value_of(connection, "database", "verify")
+    return counts
+
+
+async def checkpoint(connection: Connection, path: str | os.PathLike[str], since: str | os.PathLike[str] | None = None
+                     ) -> None:
+    """Copies the database to `path` on the server's machine. `since` is an earlier copy there, whose files it
+    shares."""
+    paths = (path,) if since is None else (path, since)
+    await connection.call("database", "checkpoint", *(os.path.abspath(os.fspath(one)) for one in paths))
