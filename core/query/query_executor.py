@@ -85,7 +85,7 @@ class QueryExecutor:
         result: list[Row] | None = None
         if only == "vector" and not facts(prepared.query.plan).traits & ROUTINE:
             return None
-        row_plan = prepared.row_plan(is_forced=only == "row", is_own=self.profiles is not None)
+        row_plan = prepared.row_plan(rows.transaction.core, is_forced=only == "row", is_own=self.profiles is not None)
         if row_plan is None and only == "row":
             raise FeatureNotSupported("this query is not for the row executor (phantomdb.executor)")
         if row_plan is not None:

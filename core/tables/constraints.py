@@ -31,7 +31,8 @@ from phantomdb.core.query.values.casts import caster
 from phantomdb.core.query.values.coercion import without_parameters
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.index_layout import IndexLayout, after, picker
-from phantomdb.core.tables.rows import RowTransaction, cover_validated, get_validated
+from phantomdb.core.tables.rows import RowTransaction, cover_validated
+from phantomdb.core.tables.unique_keys import beginning_with, holder, in_one_spelling
 from phantomdb.core.values import Type, Value
 
 if TYPE_CHECKING:
@@ -58,22 +59,25 @@ class Reference(ReferenceRule):
         order = [key.target_columns.index(number) for number in (
             parent.table.primary_key if self._parent_index is None else _columns(self._parent_index.index))]
         self._in_parent_order = picker(order)
-        of_child = None if self._convert is not None or not keys.is_plain else ColumnIndex(
+        # equal intervals may have different keys, so they are compared in one spelling
+        self._has_intervals = keys.first_interval is not None
+        of_child = None if self._convert is not None or not keys.is_plain or self._has_intervals else ColumnIndex(
             keys.prefix, keys.codec, [children[at] for at in order], len(child.positions), True, False)
 
         access = _child_access(child, key) if self._convert is None else None
         self._child_index, order = access or (None, [])
         self._in_child_order = None if access is None else picker(order)
         keys = (self._child_index or child).keys
-        of_parent = None if access is None or not keys.is_plain else ColumnIndex(
+        of_parent = None if access is None or not keys.is_plain or self._has_intervals else ColumnIndex(
             keys.prefix, KeyCodec(keys.codec.columns[:len(order)]), [parents[at] for at in order],
             len(parent.positions), True, False)
         super().__init__(child.format, children, parents, of_child, of_parent, is_deferrable=key.is_deferrable,
-                         parents_expire=parent.expiry is not None)
+                         asks_python=parent.expiry is not None or self._has_intervals)
 
     def _key_of(self, values: tuple[Value, ...]) -> bytes:
         """The whole key that a parent with these values (in the order of the foreign key) would have; never empty."""
-        return self._parent_keys.prefix + self._parent_keys.encode(self._in_parent_order(values))
+        ordered = self._in_parent_order(in_one_spelling(values) if self._has_intervals else values)
+        return self._parent_keys.prefix + self._parent_keys.encode(ordered)
 
     # ---------------------------------------------------------------- the side of the child
 
@@ -92,11 +96,11 @@ class Reference(ReferenceRule):
 
     def parent_exists(self, core: TransactionCore, rows: RowTransaction | None, key: bytes) -> bool:
         """Whether there is a row with this key that has not expired. The commit validates the answer."""
-        value = get_validated(TransactionKeySpace(core, ROWS_PREFIX), key)
-        if value is None or self.parent.expiry is None:
-            return value is not None
+        owner = holder(TransactionKeySpace(core, ROWS_PREFIX), self._parent_keys, key)
+        if owner is None or self.parent.expiry is None:
+            return owner is not None
         assert rows is not None
-        row_key = key[len(self._parent_keys.prefix):] if self._parent_index is None else value
+        row_key = owner[0][len(self._parent_keys.prefix):] if self._parent_index is None else owner[1]
         return rows.get(self.parent, row_key) is not None
 
     def require_parent(self, core: TransactionCore, rows: RowTransaction | None, row: Sequence[Value]) -> None:
@@ -142,10 +146,8 @@ class Reference(ReferenceRule):
         else:
             keys = (index or self.child).keys
             for departure in gone:
-                start = keys.prefix_of(self._in_child_order(departure.values))
-                cover_validated(space, start, stop := after(start))
                 children += [(departure, key[len(keys.prefix):] if index is None else index.row_key(key, value))
-                             for key, value in space.scan(start, stop)]
+                             for key, value in beginning_with(space, keys, self._in_child_order(departure.values))]
         if self.child.expiry is None:
             return children
         assert rows is not None

@@ -1,19 +1,20 @@
-"""Finds the owner of a unique key. One read is enough, except for intervals: 24 hours and 1 day are equal but have two
-keys, since a key also preserves how its value is written. The keys of equal intervals are adjacent, whatever follows
-them in the key.
+"""Finds keys by equal values. One read or one prefix is enough, except for intervals: 24 hours and 1 day are equal but
+have two keys, since a key also preserves how its value is written. The keys of equal intervals are adjacent, whatever
+follows them in the key.
 """
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, cast
 
-from phantomdb.core.query.values.ordering import equal_intervals, sort_key
+from phantomdb.core.query.values.ordering import equal_intervals
+from phantomdb.core.tables.index_layout import after
 from phantomdb.core.tables.rows import cover_validated, get_validated
+from phantomdb.core.values import Interval, Value
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionKeySpace
     from phantomdb.core.tables.index_layout import OrderedKeys
-    from phantomdb.core.values import Interval
 
 
 def holder(space: TransactionKeySpace, keys: OrderedKeys, key: bytes) -> tuple[bytes, bytes] | None:
@@ -21,20 +22,26 @@ def holder(space: TransactionKeySpace, keys: OrderedKeys, key: bytes) -> tuple[b
     row_key = get_validated(space, key)
     if row_key is not None:
         return key, row_key
+    if keys.first_interval is None or (values := keys.decode(key))[keys.first_interval] is None:
+        return None
+    # a non-unique entry has no value
+    return next((pair for pair in beginning_with(space, keys, values) if pair[1]), None)
+
+
+def beginning_with(space: TransactionKeySpace, keys: OrderedKeys, values: Sequence[Value]) -> list[tuple[bytes, bytes]]:
+    """(key, value) of the keys whose first values equal `values`. The commit validates that there are no others."""
     at = keys.first_interval
-    if at is None:
-        return None
-    values = keys.decode(key)
-    if values[at] is None:
-        return None
-    first, last = equal_intervals(cast("Interval", values[at]))
-    start, stop = keys.range(values[:at], first, last)
+    if at is None or at >= len(values):
+        start = keys.prefix_of(values)
+        cover_validated(space, start, stop := after(start))
+        return list(space.scan(start, stop))
+    start, stop = keys.range(values[:at], *equal_intervals(cast("Interval", values[at])))
     cover_validated(space, start, stop)
-    compared = [sort_key(type_) for type_ in keys.types]
+    wanted = keys.prefix_of(in_one_spelling(values))
+    return [(key, value) for key, value in space.scan(start, stop)
+            if keys.prefix_of(in_one_spelling(keys.decode(key)[:len(values)])) == wanted]
 
-    def is_same(others: Sequence[Any]) -> bool:
-        return all(value is other if value is None or other is None else key_of(value) == key_of(other)
-                   for key_of, value, other in zip(compared, values, others, strict=True))
 
-    return next(((other, value) for other, value in space.scan(start, stop) if value and is_same(keys.decode(other))),
-                None)
+def in_one_spelling(values: Sequence[Value]) -> tuple[Value, ...]:
+    """The values, with the same interval for all that are equal."""
+    return tuple([equal_intervals(value)[0] if isinstance(value, Interval) else value for value in values])

@@ -152,3 +152,31 @@ def test_a_refused_insert_takes_one_number(sql: SqlSession) -> None:
         with pytest.raises(UniqueViolation):
             rows(sql, text, "a")
         assert rows(sql, text, "c") == rows(sql, "SELECT lastval()") == [(4,)]
+
+
+@pytest.mark.parametrize("index", ["id", "length, kind", "kind, length DESC"])
+def test_foreign_keys_find_equal_intervals(sql: SqlSession, index: str) -> None:
+    sql.execute(f"""
+        CREATE TABLE parent (length interval, kind integer, PRIMARY KEY (length, kind));
+        CREATE TABLE child (id integer, length interval, kind integer,
+                            FOREIGN KEY (length, kind) REFERENCES parent ON UPDATE CASCADE);
+        INSERT INTO parent VALUES ('2 days', 1), ('48 hours', 2), ('1 year', 1);
+        INSERT INTO child VALUES (1, '48 hours', 1), (2, '1 day 24 hours', 2), (3, '360 days', 1);
+        CREATE INDEX ON child ({index})""")
+    for text in ("INSERT INTO child VALUES (4, '49 hours', 1)", "INSERT INTO child VALUES (4, '48 hours', 3)",
+                 "DELETE FROM parent WHERE length = '12 months'"):
+        with pytest.raises(ForeignKeyViolation):
+            sql.execute(text)
+    sql.execute("UPDATE parent SET length = '3 days' WHERE length = '2 days' AND kind = 1")
+    assert rows(sql, "SELECT id FROM child WHERE length = '72 hours'") == [(1,)]
+
+
+def test_estimates_count_the_rows_of_their_own_transaction(sql: SqlSession) -> None:
+    sql.execute("CREATE TABLE t (id integer PRIMARY KEY, at integer); CREATE INDEX ON t (at)")
+    sql.execute("BEGIN")
+    sql.execute_many("INSERT INTO t VALUES (?, ?)", [(number, 3 * number) for number in range(25_000)])
+    text = "SELECT id FROM t WHERE at >= 5 ORDER BY at LIMIT 1"
+    assert rows(sql, text) == [(2,)]
+    shown = "".join([line for line, in rows(sql, f"EXPLAIN {text}")])
+    assert "t_at_idx" in shown and "Sort" not in shown
+    sql.execute("ROLLBACK")

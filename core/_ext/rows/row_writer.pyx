@@ -526,8 +526,8 @@ cdef class RowWriter:
             if state == 0 or (self.known_parents is not None and key.data[:key.size] in self.known_parents):
                 return 0
             if state == 1 and (reference.parent_exists(self.core, self.rows, outer_key(key.data, key.size))
-                               if reference.parents_expire else read_own(self.core, key.data, key.size, True, NULL)):
-                if self.known_parents is not None and not reference.parents_expire:
+                               if reference.asks_python else read_own(self.core, key.data, key.size, True, NULL)):
+                if self.known_parents is not None and not reference.asks_python:
                     if len(self.known_parents) >= MAX_KNOWN_PARENTS:
                         self.known_parents.clear()
                     self.known_parents.add(key.data[:key.size])

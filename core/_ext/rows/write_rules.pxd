@@ -51,7 +51,7 @@ cdef class ReferenceRule:            # a foreign key
     cdef RowFormat child_format
     cdef ColumnIndex of_child        # the key of a child's parent; None: only parent_key() can make it
     cdef ColumnIndex of_parent       # the prefix of the keys or entries of a parent's children; None: there is none
-    cdef bint parents_expire
+    cdef bint asks_python            # a parent's key does not tell whether it exists: parent_exists() does
     # Appends the internal key of a child's parent. 0: it needs none; 1: appended; 2: no parent can have its values.
     cdef int put_parent_key(self, const RowValues *child, Buffer *out) except -1
     cdef bint may_have_children(self, TransactionCore core, const RowValues *parent) except -1

@@ -105,10 +105,10 @@ cdef class ReferenceRule:
     remains to be checked."""
 
     def __init__(self, RowFormat child_format not None, child_positions, parent_positions, ColumnIndex of_child,
-                 ColumnIndex of_parent, *, bint is_deferrable, bint parents_expire):
+                 ColumnIndex of_parent, *, bint is_deferrable, bint asks_python):
         self.child_format, self.of_child, self.of_parent = child_format, of_child, of_parent
         self.child_positions, self.parent_positions = tuple(child_positions), tuple(parent_positions)
-        self.is_deferrable, self.parents_expire = is_deferrable, parents_expire
+        self.is_deferrable, self.asks_python = is_deferrable, asks_python
 
     cdef int put_parent_key(self, const RowValues *child, Buffer *out) except -1:
         cdef bytes key

@@ -181,7 +181,7 @@ def _of_query(program: ChangeProgram, change: RowChange, fits: ParameterTypes, r
 
 def _read_few(query: PreparedQuery) -> Read:
     def read(core: TransactionCore, parameters: Parameters) -> Any:
-        row_plan = query.row_plan()
+        row_plan = query.row_plan(core)
         return None if row_plan is None or row_plan.cost > MOST_COST else query.rows(core, parameters)
     return read
 

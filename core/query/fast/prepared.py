@@ -48,17 +48,19 @@ class PreparedQuery:
         self._is_planned = False
         self._passed = self._to_pass = 0
 
-    def row_plan(self, *, is_forced: bool = False, is_own: bool = False) -> RowPlan | None:
+    def row_plan(self, core: TransactionCore | None = None, *, is_forced: bool = False, is_own: bool = False
+                 ) -> RowPlan | None:
         """The plan for the row executor; None: the vector executor is better, or with `is_forced`, the only one that
-        can run the query. `is_own`: a new plan that nobody else uses, for its counters."""
+        can run the query. `is_own`: a new plan that nobody else uses, for its counters. `core`: the transaction
+        that will run it."""
         if is_own:
-            return executor.prepare(self.query, self.catalog, self._engine, is_forced=is_forced)
+            return executor.prepare(self.query, self.catalog, self._engine, core, is_forced=is_forced)
         if is_forced:
             if self._forced is None:
-                self._forced = executor.prepare(self.query, self.catalog, self._engine, is_forced=True)
+                self._forced = executor.prepare(self.query, self.catalog, self._engine, core, is_forced=True)
             return self._forced
         if not self._is_planned or (self._plan is not None and self._plan.is_stale()):
-            self._plan = executor.prepare(self.query, self.catalog, self._engine)
+            self._plan = executor.prepare(self.query, self.catalog, self._engine, core)
             self._is_planned = True
             self._passed = self._to_pass = 0
         return self._plan
@@ -68,7 +70,7 @@ class PreparedQuery:
         """The result of RowPlan.run(); None: the vector executor must run it, or it needs `rows`, which are missing."""
         row_plan = self._plan
         if row_plan is None or row_plan.is_stale():
-            row_plan = self.row_plan()
+            row_plan = self.row_plan(core)
         if row_plan is None or (row_plan.needs_rows and rows is None):
             return None
         if self._to_pass:

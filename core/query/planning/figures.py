@@ -17,6 +17,7 @@ from typing import Any
 
 from phantomdb.core._ext.rows.row_reads import sample_rows
 from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import ColumnStatistics, Table
 from phantomdb.core.query.plan import ROW_KEY, ROW_RECORD
@@ -168,12 +169,21 @@ class FiguresCache:
     def is_stale(self, table: int, figures: TableFigures) -> bool:
         return self.changed.get(table, 0) > figures.changed_limit
 
-    def of(self, table: Table) -> TableFigures:
-        """The table's figures, cached until they are stale."""
+    def of(self, table: Table, core: TransactionCore | None = None) -> TableFigures:
+        """The table's figures, cached until they are stale. New ones count what the transaction `core` has written:
+        it may have filled the table."""
         cached = self._known.get(table.id)
         if cached is not None and cached[0] is table and not self.is_stale(table.id, cached[1]):
             return cached[1]
-        figures = self._computed(table, None if cached is None or cached[0] is not table else cached[1])
+        before = None if cached is None or cached[0] is not table else cached[1]
+        if core is None or not core.write_count:
+            figures = self._computed(table, before, None)
+        else:
+            tracks = core.track_reads(False)                 # no answer depends on the sample
+            try:
+                figures = self._computed(table, before, core)
+            finally:
+                core.track_reads(tracks)
         self._known[table.id] = table, figures
         return figures
 
@@ -182,7 +192,7 @@ class FiguresCache:
         rows, sample = sample_of(self._tables, table, [ROW_RECORD, ROW_KEY])
         return rows, sum(len(record) + len(key) for record, key in sample) / max(1, len(sample))
 
-    def _computed(self, table: Table, before: TableFigures | None) -> TableFigures:
+    def _computed(self, table: Table, before: TableFigures | None, core: TransactionCore | None) -> TableFigures:
         def documents(number: int) -> Sequence[Any]:
             return [row[0] for row in sample_of(self._tables, table, [number])[1]]
 
@@ -193,7 +203,7 @@ class FiguresCache:
             if changed <= limit:
                 return TableFigures(float(stored.row_count), limit, stored.columns, documents)
         numbers = [column.id for column in table.columns if column.type.kind in COMPARED]
-        rows, sample = sample_of(self._tables, table, numbers)
+        rows, sample = sample_of(self._tables, table, numbers, core)
         fraction = CHANGED_FRACTION
         if before is not None and abs(before.row_count - rows) <= rows * CHANGED_FRACTION:
             fraction = min(2 * before.fraction, 1.0)         # rows change, but their number does not
@@ -201,23 +211,25 @@ class FiguresCache:
                             fraction)
 
 
-def sample_of(tables: TableStore, table: Table, numbers: Sequence[int]) -> tuple[float, list[tuple[Any, ...]]]:
-    """(approximate number of rows, a sample of them with the stored columns `numbers`), as of now, in some
-    milliseconds. The same rows give the same sample. A table of up to SAMPLED_ROWS rows is returned whole, in the order
-    of its keys."""
+def sample_of(tables: TableStore, table: Table, numbers: Sequence[int], core: TransactionCore | None = None
+              ) -> tuple[float, list[tuple[Any, ...]]]:
+    """(approximate number of rows, a sample of them with the stored columns `numbers`), as of now or as `core` sees
+    them, in some milliseconds. The same rows give the same sample. A table of up to SAMPLED_ROWS rows is returned
+    whole, in the order of its keys."""
     layout = tables.layouts.of(table)
     start, stop = layout.range()
     reader = layout.reader(tables.store.engine, numbers)
-    count, _, reached, sample = sample_rows(reader, None, start, stop, COUNTED_ROWS, SAMPLED_ROWS)
+    count, _, reached, sample = sample_rows(reader, core, start, stop, COUNTED_ROWS, SAMPLED_ROWS)
     if count < COUNTED_ROWS:
         return float(count), sample
-    between = _Interpolation(tables, layout, reached, count)
+    between = _Interpolation(KeySpace(tables.store.engine, ROWS_PREFIX) if core is None else
+                             TransactionKeySpace(core, ROWS_PREFIX), layout, reached, count)
     size = SAMPLED_ROWS // SAMPLED_PIECES
     reader = layout.reader(tables.store.engine, [*numbers, ROW_KEY])
     rows, more = 0.0, []
     for piece in range(1, SAMPLED_PIECES):                   # of the rows that were not counted
         begin, end = (piece - 1) / (SAMPLED_PIECES - 1), piece / (SAMPLED_PIECES - 1)
-        chunk = reader.range(None, max(between.key_at(begin), reached + b"\0"),
+        chunk = reader.range(core, max(between.key_at(begin), reached + b"\0"),
                              between.key_at(end) if end < 1 else stop, size)
         more += [row[:-1] for row in chunk]
         # the rest of the piece is assumed to be as dense as its beginning
@@ -235,8 +247,7 @@ class _Interpolation:
     key. It interpolates the first column of the primary key that differs if that has integers, else the bytes of the
     keys."""
 
-    def __init__(self, tables: TableStore, layout: TableLayout, reached: bytes, count: int) -> None:
-        keys = KeySpace(tables.store.engine, ROWS_PREFIX)
+    def __init__(self, keys: KeySpace | TransactionKeySpace, layout: TableLayout, reached: bytes, count: int) -> None:
         start, stop = layout.range()
         self._keys = layout.keys
         first, last = (next((key for key, _ in keys.scan(start, stop, is_reverse, 1)), start)

@@ -21,11 +21,12 @@ from phantomdb.core._ext.rows.row_collectors import DistinctRows, SortRows
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_operators import ComputeRows, FilterRows, LimitRows, Operator, RowProgram, ValuesRows
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import InvalidLimit, InvalidOffset, StatementTooComplex
 from phantomdb.core.query.planning.facts import RECORD, SUBQUERY, VOLATILE, WRITES, facts
 from phantomdb.core.query.planning.optimizer import conjuncts, filtered, push_into
-from phantomdb.core.query.planning.rewrite import reading_names
+from phantomdb.core.query.planning.rewrite import reading_names, walk
 from phantomdb.core.query.rows.common import CommonTables
 from phantomdb.core.query.rows.parts import (
     ROW_COST, SKIP_COST, SORT_COST, Assembly, Detail, NodeSummary, NotForRows, PhysicalNode, Preference,
@@ -96,9 +97,15 @@ class RowPlan:
             self._idle.append((program, context))
 
 
-def prepare(query: plan.Query, catalog: Catalog, engine: QueryEngine, *, is_forced: bool = False) -> RowPlan | None:
+def prepare(query: plan.Query, catalog: Catalog, engine: QueryEngine, core: TransactionCore | None = None, *,
+            is_forced: bool = False) -> RowPlan | None:
     """A plan for the optimized query, or None. `is_forced`: even if the vector executor is cheaper. Queries for stored
-    records are always forced, since the vector executor cannot return them."""
+    records are always forced, since the vector executor cannot return them. `core`: a transaction whose own rows count
+    in new estimates."""
+    if core is not None and core.write_count:
+        for part in walk(query.plan):
+            if isinstance(part, plan.Scan) and isinstance(table := catalog.get(part.table), Table):
+                engine.figures.of(table, core)
     asks = facts(query.plan).traits
     is_forced = is_forced or bool(asks & RECORD)
     preparer = _Preparer(catalog, engine, query, is_forced=is_forced)
