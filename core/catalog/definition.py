@@ -142,7 +142,8 @@ def drop_schema(catalog: Catalog, schema: int, cascade: bool = False) -> Change:
     inside, types, domains = catalog.relations(schema), catalog.enumerations(schema), catalog.domains(schema)
     functions, composites = catalog.functions(schema), catalog.composites(schema)
     require_cascade(cascade, f"schema {of.name}", [*map(describe, inside),
-                                                   *(f"type {item.name}" for item in (*types, *composites)),
+                                                   *(f"type {item.name}" for item in types),
+                                                   *(f"type {item.name}" for item in composites),
                                                    *(f"domain {item.name}" for item in domains),
                                                    *(f"function {item.signature}" for item in functions)])
     change = drop_relations(catalog, [item.id for item in inside], cascade=True)
@@ -151,8 +152,8 @@ def drop_schema(catalog: Catalog, schema: int, cascade: bool = False) -> Change:
         from phantomdb.core.catalog.enumerations import drop_enumeration
         change = drop_enumeration(catalog, item, cascade=True)
         catalog, work = change.catalog, (*work, *change.work)
-    for member in (*functions, *composites):
-        catalog = catalog.without(member.id)
+    for number in [item.id for item in functions] + [item.id for item in composites]:
+        catalog = catalog.without(number)
     for domain in domains:
         from phantomdb.core.catalog.domains import drop_domain
         change = drop_domain(catalog, domain, cascade=True)

@@ -94,7 +94,7 @@ class QueryEngine:
         return DetachedRoutines(self._new_session, lambda: self.tables.catalogs.as_of(0))
 
     def _new_session(self, database: str) -> CallingSession:
-        open_session = self._open_session and self._open_session()
+        open_session = None if self._open_session is None else self._open_session()
         if open_session is None:
             raise DatabaseClosed
         return open_session(database)

@@ -38,7 +38,7 @@ _BEFORE_OPERAND = frozenset(b"""
     ALL AND ANY ARRAY AS ASC BETWEEN BOTH BY CASE COLLATE DEFAULT DESC DISTINCT DO ELSE ESCAPE EXCEPT EXECUTE EXISTS
     FETCH FILTER FIRST FOR FROM FULL GROUPS HAVING ILIKE IN INTERSECT INTERVAL INTO IS JOIN LEADING LIKE LIMIT NEXT NOT
     OF OFFSET ON ONLY OR ORDER OVER OVERLAPS RANGE RETURNING ROWS SELECT SET SIMILAR SOME SYMMETRIC TABLE THEN TIME TO
-    TRAILING UNION USING VALUES WHEN WHERE WITH ZONE""".split())
+    TRAILING UNION USING VALUES VARIADIC WHEN WHERE WITH ZONE""".split())
 
 
 @dataclass(slots=True)
@@ -343,3 +343,8 @@ class _Editor:
             raise SyntaxFailure("a path of fields in a foreign key has at most 63 bytes",
                                 position=start)
         self._replace(start, stop, b'"' + text.replace(b'"', b'""') + b'"')
+
+
+def end_of_moment(data: bytes, tokens: list[tuple[int, int, int]], first: int) -> int:
+    """The index of the last token of the moment that begins at `first`, behind AS OF SYSTEM TIME."""
+    return _Editor(data, tokens)._end_of_moment(first)

@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported, UndefinedFunction
+from phantomdb.core.query.errors import DatatypeMismatch, FeatureNotSupported, UndefinedFunction
 from phantomdb.core.values import JSON, TEXT, Kind, Type, array
 from phantomdb.frontends.sql.datatypes import type_of
-from phantomdb.frontends.sql.parse import Node, names_of
+from phantomdb.frontends.sql.parse import Node
 from phantomdb.frontends.sql.scope import NamedColumns
 
 if TYPE_CHECKING:
@@ -39,14 +39,15 @@ def bind(builder: Builder, names: Names, function: str, arguments: list[plan.Exp
 
 def populated(builder: Builder, names: Names, function: str, base: Node, document: plan.Expression,
               position: int | None) -> tuple[plan.Node, NamedColumns]:
-    """The rows with the columns of the table that `base` names: NULL::table."""
+    """The rows with the columns of the table or type that `base` names: NULL::table."""
     cast: Node = base.get("TypeCast", {})
     if not cast or "isnull" not in cast["arg"].get("A_Const", {}):
         raise FeatureNotSupported(f"{function} of another row than NULL::table", position=position)
-    *schema, name = names_of(cast["typeName"]["names"])
-    table = names.table(name, schema[-1] if schema else "", cast.get("location"))
-    return _members(builder, document, [(column.name, column.type) for column in table.columns],
-                    function in POPULATING_SEVERAL, position)
+    row = type_of(cast["typeName"], names).composite
+    if row is None:
+        raise DatatypeMismatch(f"first argument of {function} must be a row type", position=position)
+    return _members(builder, document, list(zip(row.names, row.types, strict=True)), function in POPULATING_SEVERAL,
+                    position)
 
 
 def _members(builder: Builder, source: plan.Expression, columns: Sequence[tuple[str, Type]], are_several: bool,

@@ -321,7 +321,7 @@ def stored_setting(node: Node, configuration: Configuration | None) -> tuple[str
     if setting is not None and (setting.is_fixed or name.startswith("transaction_")):
         raise InvalidParameterValue(f'parameter "{name}" cannot be changed')
     if node["kind"] == "VAR_SET_CURRENT":
-        return name, configuration and configuration.show(name)
+        return name, None if configuration is None else configuration.show(name)
     value = _written_value(name, node["args"])
     return name, value if setting is None else setting.check(value)
 

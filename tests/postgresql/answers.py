@@ -95,6 +95,15 @@ def _written(value: Any, type_: Type) -> str | None:
 
 # -------------------------------------------------------------------- equality
 
+def complaint(expected: Answer | Refusal, found: Answer | Refusal, is_ordered: bool) -> str:
+    """What is wrong; "": nothing."""
+    if isinstance(expected, Refusal) and isinstance(found, Refusal):
+        return "" if expected.sqlstate == found.sqlstate else "another error"
+    if isinstance(expected, Answer) and isinstance(found, Answer):
+        return difference(expected, found, is_ordered)
+    return "refused" if isinstance(found, Refusal) else "not refused"
+
+
 def difference(theirs: Answer, ours: Answer, is_ordered: bool = False) -> str:
     """What differs first; "": nothing."""
     if theirs.names != ours.names:

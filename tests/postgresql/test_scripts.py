@@ -8,7 +8,7 @@ import re
 from pathlib import Path
 
 import pytest
-from answers import Answer, Refusal, difference, judge_of, ours, theirs
+from answers import complaint, judge_of, ours, theirs
 from postgres_server import PostgresServer
 
 import phantomdb
@@ -16,15 +16,6 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 
 SCRIPTS = sorted((Path(__file__).parent / "scripts").glob("*.sql"))
-
-
-def complaint(expected: Answer | Refusal, found: Answer | Refusal, is_ordered: bool) -> str:
-    """What is wrong; "": nothing."""
-    if isinstance(expected, Refusal) and isinstance(found, Refusal):
-        return "" if expected.sqlstate == found.sqlstate else "another error"
-    if isinstance(expected, Answer) and isinstance(found, Answer):
-        return difference(expected, found, is_ordered)
-    return "refused" if isinstance(found, Refusal) else "not refused"
 
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.stem)

@@ -82,7 +82,8 @@ def _type(names: Names, type_name: Node) -> tuple[Type, int | None]:
         raise FeatureNotSupported(f"functions that take or return {name_of_type(type_name)} are not supported",
                                   position=type_name.get("location"))
     domain = domain_of(type_name, names)
-    return type_of({name: value for name, value in type_name.items() if name != "setof"}, names), domain and domain.id
+    plain = {name: value for name, value in type_name.items() if name != "setof"}
+    return type_of(plain, names), None if domain is None else domain.id
 
 
 def _with_parameters(work: Work, function: Function, node: Node) -> Function:

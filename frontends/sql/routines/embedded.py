@@ -16,12 +16,14 @@ from typing import Any
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query import context, plan
 from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import (
     CardinalityViolation, FeatureNotSupported, QueryError, SyntaxFailure, UndefinedParameter,
 )
 from phantomdb.core.query.planning.facts import CONTEXT, SUBQUERY, facts
+from phantomdb.core.query.planning.optimizer import conjuncts
 from phantomdb.core.query.planning.rewrite import substitute
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.rows.evaluate import compile_expression
@@ -190,7 +192,8 @@ class EmbeddedStatement:
 
     def _bind(self, frame: Frame, queries: BaseQueryBinder, planned: Plan) -> None:
         tree = queries.statement(self.statement.node)
-        if isinstance(tree, plan.Query) and self._most_rows and tree.locks is None and not _is_short(tree.plan):
+        if isinstance(tree, plan.Query) and self._most_rows and tree.locks is None and (
+                not _is_short(tree.plan, queries.names.catalog)):
             tree = replace(tree, plan=plan.Limit(tree.plan, plan.Literal(BIGINT, self._most_rows)))
         self._keep(frame, queries, planned, tree)
 
@@ -202,9 +205,14 @@ class EmbeddedStatement:
             planned.row = record(tree.returning.names, [item.column.type for item in tree.returning.items])
 
 
-def _is_short(node: plan.Node) -> bool:
-    """Whether it has a LIMIT of its own, or one row."""
+def _is_short(node: plan.Node, catalog: Catalog) -> bool:
+    """Whether a query has a LIMIT of its own, or one row at most."""
     below = node.input if isinstance(node, plan.Project) else node
+    if isinstance(below, plan.Filter) and isinstance(scan := below.input, plan.Scan):
+        fixed = {side for part in conjuncts(below.condition) if isinstance(part, plan.Call) and part.name == "="
+                 for side, other in (part.arguments, part.arguments[::-1]) if not facts(other).columns}
+        sources = {item.source for item in scan.columns if item.column in fixed}
+        return sources.issuperset(catalog.table(scan.table).primary_key)
     return isinstance(node, plan.Limit) or below == _NO_TABLE or (isinstance(below, plan.Aggregate) and not below.keys)
 
 

@@ -70,7 +70,7 @@ def _raise_again(frame: Frame) -> None:
 def asserting(condition: EmbeddedExpression, message: EmbeddedExpression | None) -> Callable[[Frame], None]:
     def run(frame: Frame) -> None:
         if not condition.holds(frame):
-            raise AssertFailure(message and message.value_as(frame, TEXT))
+            raise AssertFailure(None if message is None else message.value_as(frame, TEXT))
     return run
 
 

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
 
 from phantomdb.core.catalog.objects import Function
@@ -44,7 +45,8 @@ def functions_named(names: Names, path: Sequence[str]) -> list[Function]:
     *schema, name = path
     if schema == ["pg_catalog"]:
         return []
-    return [item for number in names.path(".".join(schema)) for item in names.catalog.functions(number, name)]
+    schemas = dict.fromkeys(names.path(".".join(schema)))
+    return [item for number in schemas for item in names.catalog.functions(number, name)]
 
 
 def invocation_of(binder: BaseExpressionBinder, call: Node) -> Invocation | None:
@@ -65,7 +67,7 @@ def invocation_of(binder: BaseExpressionBinder, call: Node) -> Invocation | None
         with suppress(UndefinedObject):                      # its table is gone
             candidate = _candidate(function, signature_of(function, binder.queries.names.catalog), labels,
                                    "func_variadic" in call)
-            if candidate is not None and all(map(_fits, values, candidate.types)):
+            if candidate is not None and all(map(partial(_fits, binder), values, candidate.types)):
                 candidates.append(candidate)
     best = _best(_visible(candidates), values)
     if is_built_in and (not best or (not any(labels) and _built_in_wins(path[0], values, best[0]))):
@@ -110,11 +112,15 @@ def _candidate(function: Function, signature: Signature, labels: list[str], has_
     return _Candidate(function, signature, places, [types[at] for at in places], False)
 
 
-def _fits(value: plan.Expression, type_: Type) -> bool:
-    # a list or a dict that a program passes has no type of its own, as a text has none
-    is_free = isinstance(value, plan.Parameter) and value.type.kind is Kind.ARRAY and type_.kind in (
-        Kind.ARRAY, Kind.JSON)
-    return is_untyped(value) or is_free or value.type.kind is Kind.ANY or can_cast(value.type, type_, Context.IMPLICIT)
+def _fits(binder: BaseExpressionBinder, value: plan.Expression, type_: Type) -> bool:
+    if _is_list(value) and binder.queries.variables is None and type_.kind in (Kind.ARRAY, Kind.JSON):
+        return True
+    return is_untyped(value) or value.type.kind is Kind.ANY or can_cast(value.type, type_, Context.IMPLICIT)
+
+
+def _is_list(value: plan.Expression) -> bool:
+    """Whether it is a list that a program passes, whose items take their type from the context, as texts do."""
+    return isinstance(value, plan.Parameter) and value.type.kind is Kind.ARRAY
 
 
 def _visible(candidates: list[_Candidate]) -> list[_Candidate]:
@@ -174,7 +180,7 @@ def _built_in_wins(name: str, values: list[plan.Expression], candidate: _Candida
 def _with_arguments(binder: BaseExpressionBinder, candidate: _Candidate, values: list[plan.Expression],
                     position: int | None) -> Invocation:
     function, signature, places, types, is_spread = candidate
-    values = [binder.builder.cast(value, type_, is_explicit=False, position=position)
+    values = [binder.builder.cast(value, type_, is_explicit=_is_list(value), position=position)
               for value, type_ in zip(values, types, strict=True)]
     given = dict(zip(places, values, strict=True))
     if is_spread:

@@ -16,6 +16,7 @@ from typing import NamedTuple
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure, UndefinedObject
 from phantomdb.frontends.sql.datatypes import type_named
+from phantomdb.frontends.sql.extensions import MARK, end_of_moment
 from phantomdb.frontends.sql.parse import Node, parsed
 
 NO_VALUE = "(DEFAULT)"                   # stands for the missing expression of RETURN NEXT;
@@ -39,13 +40,11 @@ class Declaration(NamedTuple):
 
 class Body(NamedTuple):
     """`statements`: its outermost block. `datums`: the variables, as the tree numbers them. `declarations`: by the line
-    of their block. `definitions`: the texts of statements that the tree has stand-ins for. `conflict`: what a name
-    means that is both a variable and a column."""
+    of their block. `conflict`: what a name means that is both a variable and a column."""
 
     statements: list[Node]
     datums: list[Node]
     declarations: dict[int, list[Declaration]]
-    definitions: dict[str, str]
     conflict: str
 
 
@@ -69,7 +68,17 @@ def parse_body(text: str, label: str, variables: Mapping[str, bool]) -> Body:
     statements = [node for node in statements if node != {"PLpgSQL_stmt_return": {}}]    # the parser adds this one
     if len(statements) != 1 or "PLpgSQL_stmt_block" not in statements[0]:
         raise SyntaxFailure("the body of a function in PL/pgSQL is one block: BEGIN ... END")
-    return Body(statements, function["datums"], editor.declarations, editor.definitions, editor.conflict)
+    if editor.stand_ins:
+        _put_back(statements, editor.stand_ins)
+    return Body(statements, function["datums"], editor.declarations, editor.conflict)
+
+
+def _put_back(node: object, stand_ins: Mapping[str, str]) -> None:
+    if isinstance(node, dict) and isinstance(node.get("query"), str):
+        for stand_in, text in stand_ins.items():
+            node["query"] = node["query"].replace(stand_in, text)
+    for inner in node.values() if isinstance(node, dict) else node if isinstance(node, list) else ():
+        _put_back(inner, stand_ins)
 
 
 def split_assignment(text: str) -> tuple[str, str]:
@@ -104,7 +113,7 @@ class _Editor:
         self.loop_variables = [self._name(index + 1) for index, word in enumerate(self.words)
                                if word == "for" and self.words[index + 2:index + 3] == ["in"]]
         self.declarations: dict[int, list[Declaration]] = {}
-        self.definitions: dict[str, str] = {}
+        self.stand_ins: dict[str, str] = {}
         self.conflict = "error"
         self._out: list[bytes] = []
         self._copied, self._line = 0, 2
@@ -118,7 +127,11 @@ class _Editor:
         first, end = index, len(words) - (words[-1:] == [";"])
         while index < end:
             is_statement = index == first or words[index - 1] in _BEFORE_STATEMENT
-            index = self._statement(index) if is_statement else index + 1
+            if words[index + 1:index + 5] == ["as", "of", "system", "time"]:
+                stop = end_of_moment(self.data, self.tokens, index + 5) + 1
+                index = self._stand_in(index, stop, f'"{MARK}{len(self.stand_ins)}"')
+            else:
+                index = self._statement(index) if is_statement else index + 1
         return b"".join([*self._out, self.data[self._copied:self.tokens[end - 1][2] if end else 0]]).decode()
 
     def _option(self, name: str, value: str) -> None:
@@ -139,14 +152,17 @@ class _Editor:
             return stop
         if word in ("create", "alter", "drop") and following[:1] not in ([":"], ["="], ["."], ["["]) and (
                 {"collection", "enforced"} & set(self.words[index:(stop := self._until(index, {";"}))])):
-            stand_in = f"DO '{len(self.definitions)}' LANGUAGE definition"               # it has syntax of our own
-            self.definitions[stand_in] = self._text(index, stop)
-            self._replace(index, stop, stand_in)
-            return stop
+            return self._stand_in(index, stop, f"DO '{MARK}{len(self.stand_ins)}'")
         if word in ("open", "fetch", "move", "close") and following[:1] not in ([":"], ["="], ["."], ["["]) and (
                 self.words[index - 1] not in ("then", "else")):
             raise FeatureNotSupported(_CURSORS)
         return index + 1
+
+    def _stand_in(self, first: int, stop: int, stand_in: str) -> int:
+        """Hides syntax of our own (extensions.py) from the parser."""
+        self.stand_ins[stand_in] = self._text(first, stop)
+        self._replace(first, stop, stand_in)
+        return stop
 
     def _section(self, first: int) -> int:
         """DECLARE ... BEGIN. The word BEGIN gets a line of its own, by which its block is known."""

@@ -71,7 +71,7 @@ def _with_expressions(value: Any, change: Callable[[StoredExpression], StoredExp
     if isinstance(value, tuple):
         items = [_with_expressions(item, change) for item in value]
         return value if all(a is b for a, b in zip(items, value, strict=True)) else tuple(items)
-    if not is_dataclass(value) or isinstance(value, Type):
+    if not is_dataclass(value) or isinstance(value, Type | type):
         return value
     changed = {field.name: after for field in fields(value) if field.name != "materialized" and (
         after := _with_expressions(before := getattr(value, field.name), change)) is not before}
@@ -100,7 +100,8 @@ def _bound_anew(work: Work, queries: QueryBinder, table: Table) -> Table:
                 return again.changed(lambda bound: queries.builder.assign(bound, stored.bound.type, table.name))
         return stored
 
-    return replace(_with_expressions(replace(table, triggers=()), change), triggers=table.triggers)
+    after: Table = _with_expressions(replace(table, triggers=()), change)
+    return replace(after, triggers=table.triggers)
 
 
 def _names_function(catalog: Catalog, text: str) -> bool:

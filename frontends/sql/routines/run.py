@@ -225,7 +225,8 @@ def run_block(sql: BaseSqlSession, text: str) -> None:
 def fire(sql: BaseSqlSession, table: Table, trigger: Trigger, operation: str,
          new: tuple[Any, ...] | None, old: tuple[Any, ...] | None) -> tuple[Any, ...] | None:
     """The row that the trigger's function returns; None: NULL. NoReturn, and errors of the statements in it."""
-    catalog = sql.session.catalog
+    assert sql.session.rows is not None
+    catalog = sql.session.rows.catalog
     function = catalog.get(trigger.function)
     if not isinstance(function, Function):
         raise UndefinedFunction(f"the function of trigger {trigger.name} does not exist")

@@ -209,8 +209,7 @@ class Compiler:
         return run
 
     def _call(self, node: Node, names: Namespace) -> Run:
-        text = _text(node["expr"])
-        statement = embedded(self.body.definitions.get(text, text), names)
+        statement = embedded(_text(node["expr"]), names)
 
         def run(frame: Frame) -> None:
             if not isinstance(statement, EmbeddedCall):
@@ -406,8 +405,8 @@ class Compiler:
             if type_.element is None:
                 raise DatatypeMismatch(f"FOREACH expression must yield an array, not type {type_}")
             items = [items]
-            while type_.element is not None and _dimensions(type_) > kept:
-                items, type_ = [item for inner in items for item in inner], type_.element
+            for _ in range(_dimensions(type_) - kept):
+                items, type_ = [item for inner in items for item in inner], type_.element or type_
             for item in items:
                 if len(targets) > 1 and type_.composite is not None:
                     frame.assign_row(targets, held_value(item, type_), type_)
