@@ -6,7 +6,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -21,13 +21,13 @@ from phantomdb.server.node.loop import NodeServer
 
 
 class Server:
-    def __init__(self, folder: Path, *more: str) -> None:
+    def __init__(self, folder: Path, *more: str, python: Sequence[str] = (sys.executable,)) -> None:
         self.folder, self.more = folder, more
-        self.start()
+        self.start(python=python)
 
-    def start(self, *more: str) -> None:
+    def start(self, *more: str, python: Sequence[str] = (sys.executable,)) -> None:
         self.process = subprocess.Popen(
-            [sys.executable, "-m", "phantomdb.cli", "serve", str(self.folder), "--port", "0", "--node-port", "0",
+            [*python, "-m", "phantomdb.cli", "serve", str(self.folder), "--port", "0", "--node-port", "0",
              "--log-level", "error", *(more or self.more)], stdout=subprocess.PIPE, text=True)
         assert self.process.stdout
         lines = [self.process.stdout.readline() for _ in range(2)]
