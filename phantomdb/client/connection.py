@@ -64,11 +64,12 @@ class Connection:
         self.state, self.session = IDLE, SessionState()
         self.identity = os.urandom(SESSION_BYTES)
         self.transport: Transport | None = None
+        self._patience: Patience = within(None)              # open() sets the real one
         self.version = 0                                     # of the protocol, as agreed with the server
         self.statements: dict[str, Statement] = {}
         self.notices: Sequence[str] = ()                     # of the last SQL
         self.results: dict[int, Any] = {}                    # weak references to the readers of unread pages
-        self.forgotten: list[int] = []                       # results that were dropped before their end
+        self._forgotten: list[int] = []                      # results that were dropped before their end
         self.keys: tuple[Any, ...] = ("kv",)                 # how calls of keys begin; a snapshot has its own
         self.number = 0                                      # of the last call
         self._interrupted = -1                               # the number of the last call whose caller stopped waiting
@@ -132,7 +133,7 @@ class Connection:
         if transport is not None:
             transport.close()
             self.session.lose()
-        for held in (self.results, self.forgotten, self._abandoned):
+        for held in (self.results, self._forgotten, self._abandoned):
             held.clear()
 
     # ---------------------------------------------------------------- calls
@@ -158,7 +159,7 @@ class Connection:
                 if self.state is not CALLING or not await self._is_gone(error):
                     raise
                 lost = ConnectionLost(str(error))
-            return await self._go_on(lost, number, self._as_text(call), is_sent=transport.last_sent >= number)
+            return await self._go_on(lost, number, self._as_text(call), is_sent=transport.has_sent(number))
         finally:
             if self.state is CALLING:
                 self.state = IDLE
@@ -182,8 +183,8 @@ class Connection:
     async def _ask(self, transport: Transport, number: int, call: tuple[Any, ...]) -> Message:
         """One attempt."""
         try:
-            while self.forgotten:
-                transport.send([0, "forget", self.forgotten.pop()])      # nobody reads the answer
+            while self._forgotten:
+                transport.send([0, "forget", self._forgotten.pop()])      # nobody reads the answer
             if self._abandoned:
                 transport.send([number, *call])
                 await self._catch_up(transport, self._patience)
@@ -249,8 +250,11 @@ class Connection:
                 try:
                     await self._catch_up(transport, within(STOP_TIMEOUT_S))
                 finally:
-                    if not transport.is_whole:
-                        self._disconnect()
+                    self._require_whole(transport)
+
+    def _require_whole(self, transport: Transport) -> None:
+        if not transport.is_whole:                           # a second signal
+            self._disconnect()
 
     async def _catch_up(self, transport: Transport, patience: Patience) -> None:
         """Reads the answers that nobody waits for."""
@@ -267,7 +271,7 @@ class Connection:
             elif answer[1] == _FAILURE and (state := Failure.of(answer).error.get("state")) is not None:
                 self.session.report(state)
             if rest is not None:
-                self.forgotten.append(rest)
+                self._forgotten.append(rest)
             del self._abandoned[0]
 
     def post(self, *call: Any) -> None:
@@ -280,6 +284,14 @@ class Connection:
                 self._abandoned.append(number)
             with contextlib.suppress(ConnectionLost):
                 self.transport.send([number, *call])
+
+    def forget(self, result: int) -> None:
+        """Frees unread pages on the server. For finalizers, which may run in the middle of a call."""
+        if self.state is IDLE and (transport := self.transport) is not None and transport.is_own:
+            with contextlib.suppress(ConnectionLost):
+                transport.send([0, "forget", result])
+        else:
+            self._forgotten.append(result)
 
     def interrupt(self) -> None:
         """Stop the running call, if any; its caller gets the error. Any thread may call this."""
@@ -361,7 +373,7 @@ class Connection:
                 except (ConnectionLost, NotLeader) as error:
                     if not await self._is_gone(error):
                         raise
-                    losses, is_sent = losses + 1, True
+                    losses, is_sent = losses + 1, is_sent or transport.has_sent(number)
                     continue
             if time.monotonic() + pause_s > deadline:
                 break

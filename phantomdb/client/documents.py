@@ -15,6 +15,7 @@ from pymongo import InsertOne
 from pymongo.errors import BulkWriteError
 
 from phantomdb.client.connection import Connection, Message
+from phantomdb.client.files import call_in_bulk
 from phantomdb.client.pages import Paged
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Api, Source
@@ -30,13 +31,14 @@ from phantomdb.protocol.errors import NotSendable
 C = TypeVar("C", bound="Collection")
 Pipeline = Sequence[Mapping[str, Any]]
 Arguments = tuple[Any, ...]
+_BULK = ("insert_many", "bulk_write")
 
 
 # -------------------------------------------------------------------- operations
 
-async def _sent(connection: Connection, *call: Any) -> Message:
+async def _sent(connection: Connection, *call: Any, is_bulk: bool = False) -> Message:
     try:
-        return await connection.call(*call)
+        return await (call_in_bulk(connection, *call) if is_bulk else connection.call(*call))
     except NotSendable as error:
         raise InvalidDocument(str(error)) from None
 
@@ -45,7 +47,7 @@ async def _call(connection: Connection, collection: str | None, method: str, arg
                 named: dict[str, Any], explain: Callable[[], Document] | None = None) -> Any:
     if "collation" in named:                                 # PyMongo's class, or a dict
         named["collation"] = getattr(named["collation"], "document", named["collation"])
-    answer = await _sent(connection, "documents", collection, method, arguments, named)
+    answer = await _sent(connection, "documents", collection, method, arguments, named, is_bulk=method in _BULK)
     if answer[1] != answers.Documents.status:
         return answers.Done.value_of(answer)
     documents: Paged[Document] = Paged.of(connection, answer)

@@ -5,6 +5,7 @@
 """
 from __future__ import annotations
 
+import io
 import os
 import re
 import time
@@ -12,12 +13,13 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import IO, TYPE_CHECKING, Any, NamedTuple, TypeVar
 
-from phantomdb.client.connection import Connection
+from phantomdb.client.connection import Connection, Message
 from phantomdb.client.texts import Effect, effects_of
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.errors import CorruptionError
 from phantomdb.protocol.answers import Copied, Done, Imported, Rows, Written
-from phantomdb.protocol.errors import AnswerLost, ConnectionLost, FileLost
+from phantomdb.protocol.errors import AnswerLost, CallTooLarge, ConnectionLost, FileLost
+from phantomdb.protocol.values import packed
 
 if TYPE_CHECKING:
     from phantomdb.core.query.transfer import importing
@@ -26,7 +28,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 PIECE_BYTES = 4 << 20
 TRIES = 5                                # when the server is lost meanwhile
-SCRIPTS_VERSION = 2                      # of the protocol: from then on there is the call "script"
+UPLOADS_VERSION = 2                      # of the protocol: from then on scripts, loads and whole calls may be uploaded
 _COPY = re.compile(r"\bcopy\b", re.IGNORECASE)
 Report = Callable[[int], None]           # bytes so far
 File = str | IO[bytes]                   # a path, or an open file
@@ -47,7 +49,7 @@ async def copy(connection: Connection, text: str, parameters: Any) -> Rows | Non
     server will report."""
     if _COPY.search(text) is None or Effect.COPIES not in (effects := effects_of(text)):
         return None
-    if connection.version >= SCRIPTS_VERSION and (paths := _paths_of(text)):
+    if connection.version >= UPLOADS_VERSION and (paths := _paths_of(text)):
         return await _run_script(connection, text, parameters, paths, is_alone=len(effects) == 1)
     if len(effects) > 1 or (one := _copy_of(text, parameters)) is None:
         return None
@@ -147,6 +149,17 @@ async def _fetch_written(connection: Connection, paths: list[str]) -> None:
 
 
 # -------------------------------------------------------------------- pieces
+
+async def call_in_bulk(connection: Connection, *call: Any) -> Message:
+    """Connection.call() for many rows or documents, which are uploaded if they do not fit into a message."""
+    try:
+        return await connection.call(*call)
+    except CallTooLarge:
+        if connection.version < UPLOADS_VERSION:
+            raise
+    file = io.BytesIO(packed([0, *call]))
+    return await with_upload(connection, [file], lambda number, _: connection.call("uploaded", number))
+
 
 async def with_upload(connection: Connection, files: Sequence[File], use: Callable[[int, list[int]], Awaitable[T]],
                       report: Report | None = None) -> T:

@@ -4,7 +4,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Self
 
-from phantomdb.client import upkeep
+from phantomdb.client import files, upkeep
 from phantomdb.client.connection import Connection
 from phantomdb.client.pages import Paged
 from phantomdb.client.pool import Pool
@@ -66,7 +66,7 @@ async def delete(connection: Connection, key: bytes) -> None:
 async def write(connection: Connection, pairs: Iterable[tuple[bytes, bytes | None]] | Mapping[bytes, bytes | None]
                 ) -> None:
     items = pairs.items() if isinstance(pairs, Mapping) else pairs
-    await connection.call("kv", "write", [(_bytes(key), _bound(value)) for key, value in items])
+    await files.call_in_bulk(connection, "kv", "write", [(_bytes(key), _bound(value)) for key, value in items])
 
 
 async def delete_range(connection: Connection, start: bytes | None = None, stop: bytes | None = None) -> None:

@@ -11,13 +11,12 @@ from phantomdb.client.connection import Connection
 from phantomdb.client.upkeep import value_of
 from phantomdb.protocol.errors import AnswerLost
 
-UPLOADS_VERSION = 2                      # of the protocol: from then on "load" takes an uploaded file
 IN_MEMORY_BYTES = 64 << 20               # of the encoded data; more waits in a temporary file
 ONE_CALL_BYTES = 1 << 16                 # more is uploaded in pieces
 BATCH_BYTES = 16 << 20                   # the server holds one batch at a time
 
 
-async def load(connection: Connection, table: str, data: Any, columns: Sequence[str] | None = None, *,
+async def load(connection: Connection, /, table: str, data: Any, columns: Sequence[str] | None = None, *,
                schema: str = "public", create: bool = False, **form: Any) -> int:
     """Adds the rows of an Arrow table or reader, a pandas or polars frame, or a file, like Database.load()."""
     if isinstance(data, str | os.PathLike):
@@ -39,7 +38,7 @@ async def load(connection: Connection, table: str, data: Any, columns: Sequence[
         is_large = file.tell() > ONE_CALL_BYTES
         file.seek(0)
         with suppress(AnswerLost):                           # all rows were added, or the error would differ
-            if is_large and connection.version >= UPLOADS_VERSION:
+            if is_large and connection.version >= files.UPLOADS_VERSION:
                 row_count = await files.with_upload(
                     connection, [file], lambda number, _: value_of(connection, "load", table, number, named, schema))
             else:

@@ -60,7 +60,7 @@ class Rest:
         connection = self.connection
         if connection is not None and connection.results.get(self._number) is self._reference:
             del connection.results[self._number]
-            connection.forgotten.append(self._number)        # this thread may be in the middle of a call
+            connection.forget(self._number)
 
 
 async def fetch_unread(connection: Connection) -> None:

@@ -5,7 +5,6 @@ if it asks for all rows anyway, and otherwise in a temporary file.
 """
 from __future__ import annotations
 
-import itertools
 import weakref
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import IO, TYPE_CHECKING, Any, NamedTuple, Self
@@ -123,7 +122,7 @@ class RemoteRows:
     def parts_of(self, page: Items, size: int) -> Iterator[list[Row]]:
         if isinstance(page, bytes):
             return received(self._names, self._types, [page]).parts(size)
-        return (list(map(tuple, page[start:start + size])) for start in range(0, len(page), size))
+        return (rows_of(self._names, self._types, page[start:start + size]) for start in range(0, len(page), size))
 
     def fetchall(self) -> list[Row]:
         rows: list[Row] = []
@@ -141,8 +140,8 @@ class RemoteRows:
         if isinstance(self._pages[0], bytes):
             return received(self._names, self._types, list(pages)).arrow()
         from phantomdb.core.query.vector.arrow_rows import table_of
-        return table_of(self._names, self._types, list(map(tuple, itertools.chain.from_iterable(pages))),
-                        is_for_users=True)
+        rows = [row for page in pages for row in rows_of(self._names, self._types, page)]
+        return table_of(self._names, self._types, rows, is_for_users=True)
 
 
 class _Parts:
@@ -173,4 +172,7 @@ def received(names: Sequence[str], types: Sequence[Type], streams: list[Any]) ->
 
 
 def rows_of(names: Sequence[str], types: Sequence[Type], page: Items) -> list[Row]:
-    return received(names, types, [page]).fetchall() if isinstance(page, bytes) else list(map(tuple, page))
+    if isinstance(page, bytes):
+        return received(names, types, [page]).fetchall()
+    items: Sequence[Any] = page
+    return list(map(tuple, items))

@@ -101,7 +101,7 @@ async def rows(connection: Connection, text: str, parameters: Parameters = ()) -
 
 async def many(connection: Connection, text: str, parameters: Sequence[Parameters]) -> int:
     """Runs a change for each row of parameters, and returns the number of changed rows."""
-    count: int = Done.of(await connection.call("many", text, parameters)).value
+    count: int = Done.of(await files.call_in_bulk(connection, "many", text, parameters)).value
     return count
 
 

@@ -32,6 +32,8 @@ class Feed(Generic[T]):
 
     connection: Connection
     position: Any = None                 # what to resume after; each kind says where its arguments have it
+    names: tuple[str, ...] = ()          # of a live query's columns
+    types: tuple[Type, ...] = ()
 
     def __init__(self, timeout_s: float | None = None) -> None:
         self.timeout_s = timeout_s
@@ -103,9 +105,6 @@ class Feed(Generic[T]):
 class LiveFeed(Feed[LiveUpdate]):
     """It has no position: it starts over with the whole result."""
 
-    names: tuple[str, ...] = ()
-    types: tuple[Type, ...] = ()
-
     def __init__(self, text: str, parameters: Sequence[Any] | Mapping[str, Any]) -> None:
         super().__init__()
         self._arguments = text, parameters
@@ -167,9 +166,8 @@ class EventFeed(Feed[dict[str, Any]]):
         return answer.subscription
 
     def read(self, item: Any) -> dict[str, Any]:
-        event: dict[str, Any]
         event, self.position = item
-        return event
+        return dict(event)
 
 
 class _Blocking(Resource, Generic[T]):
@@ -204,10 +202,14 @@ class _Blocking(Resource, Generic[T]):
 class RemoteSubscription(_Blocking[T]):
     """Like the subscriptions of open(): iterate over it, or call next()."""
 
-    def __init__(self, pool: Pool, feed: Feed[T]) -> None:
-        super().__init__(pool, feed)
-        if isinstance(feed, LiveFeed):
-            self.names, self.types = feed.names, feed.types
+    @property
+    def names(self) -> tuple[str, ...]:
+        """Of a live query's columns."""
+        return self._feed.names
+
+    @property
+    def types(self) -> tuple[Type, ...]:
+        return self._feed.types
 
     @property
     def is_closed(self) -> bool:

@@ -28,6 +28,10 @@ class NotSendable(TypeError):
     """A value of a type that neither SQL nor documents support."""
 
 
+class CallTooLarge(errors.LimitExceeded):
+    """A call does not fit into a message, and was not sent."""
+
+
 class Unauthorized(PhantomError):
     code, advice = "unauthorized", "a key is needed: phantomdb://KEY@host:port; phantomdb keys add makes one"
 

@@ -12,12 +12,11 @@ import threading
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from phantomdb.core.errors import LimitExceeded
 from phantomdb.protocol._ext.line import Line
 from phantomdb.protocol.answers import MESSAGE_BYTES_MAX
 from phantomdb.protocol.dealer import FAR, Dealer, SealedDealer
 from phantomdb.protocol.drivers import Driver
-from phantomdb.protocol.errors import ConnectionLost, Unauthorized
+from phantomdb.protocol.errors import CallTooLarge, ConnectionLost, Unauthorized
 from phantomdb.protocol.sockets import Address, ask_whether_alive, is_far, short, shown
 
 BACKLOG_PAUSE_S = 0.01                   # when a Unix socket's backlog is full
@@ -121,9 +120,13 @@ class Transport(Line):
 
     # ---------------------------------------------------------------- calls
 
-    def too_large(self, size: int) -> LimitExceeded:
-        return LimitExceeded(f"a call may have {self.message_bytes_max:,} bytes, and this one has {size:,}: send it in "
-                             "parts, or use load() or COPY, which have no such limit")
+    def too_large(self, size: int) -> CallTooLarge:
+        return CallTooLarge(f"a call may have {self.message_bytes_max:,} bytes, and this one has {size:,}: send it in "
+                            "parts, or use load() or COPY, which have no such limit")
+
+    def has_sent(self, number: int) -> bool:
+        """Whether all of a call has left, so that the server may have run it."""
+        return self.last_sent > number or (self.last_sent == number and not self.until_sent)
 
     def ping(self) -> None:
         """Has the server send a sign of life, unless it is yet to read what was sent."""
@@ -162,8 +165,13 @@ class Transport(Line):
 
     def hang_up(self) -> None:
         """Any thread may call this; one that waits gets ConnectionLost."""
-        if os.getpid() == self._process:                     # otherwise a finalizer in a forked child: the parent's
+        if self.is_own:
             self.shut()
+
+    @property
+    def is_own(self) -> bool:
+        """False for a finalizer in a child made by fork, which may run before the child has let go of its sockets."""
+        return os.getpid() == self._process
 
     def close(self) -> None:
         """Only for the reader: another file may get the descriptor at once, and the reader would read from that. The

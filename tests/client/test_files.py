@@ -90,6 +90,17 @@ def test_a_load_is_larger_than_a_message(served: Served, db: Any, monkeypatch: p
     assert len(served.ids()) == 10_000
 
 
+def test_many_rows_are_larger_than_a_message(served: Served, db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(files, "PIECE_BYTES", 1 << 20)
+    with closing(dbapi.connect(served.url)) as connection, connection:
+        for one in (db._connection(), connection._remote._own):
+            one.transport.message_bytes_max = 1000
+        assert connection.executemany("INSERT INTO item VALUES (?, 0)", [(n,) for n in range(1000)]).rowcount == 1000
+    assert len(db.collection("note").insert_many([{"n": n} for n in range(1000)]).inserted_ids) == 1000
+    db.kv.write({b"%d" % n: b"" for n in range(1000)})
+    assert len(served.ids()) == db.collection("note").count_documents({}) == len(list(db.kv)) == 1000
+
+
 def test_a_call_that_is_too_large_is_refused_and_ends_nothing(served: Served, db: Any) -> None:
     with db.transaction() as txn:
         txn.sql("INSERT INTO item VALUES (1, 0)")

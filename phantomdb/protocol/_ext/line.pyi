@@ -12,6 +12,7 @@ class Line:
     last_sent: int
     last_answered: int
     unsent: list[bytes]
+    until_sent: int
     def attach(self, dealer: Any, sealing: Any) -> None:
         """`sealing` is a lock, if messages must be sent in the order in which they were encoded; or None."""
     def put(self, data: bytes) -> None:

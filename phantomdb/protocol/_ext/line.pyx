@@ -28,6 +28,7 @@ cdef class Line:
     cdef readonly object last_sent, last_answered            # numbers of calls, for a caller that was interrupted
     cdef readonly list unsent            # messages that the socket has not taken yet
     cdef Py_ssize_t sent_bytes           # of the first of them
+    cdef readonly Py_ssize_t until_sent  # how many of them must leave before the call `last_sent` has
     cdef Frames received
     cdef object encoded, decoded, sealing
 
@@ -59,6 +60,7 @@ cdef class Line:
             if self.sent_bytes < len(data):
                 return
             self.sent_bytes = 0
+            self.until_sent = max(self.until_sent - 1, 0)
             del self.unsent[0]
 
     cpdef send(self, list message):
@@ -70,7 +72,7 @@ cdef class Line:
             if len(data) > self.message_bytes_max:
                 raise self.too_large(len(data))
             if message[0]:
-                self.last_sent = message[0]
+                self.last_sent, self.until_sent = message[0], len(self.unsent) + 1
             self.put(data)
         finally:
             if self.sealing is not None:

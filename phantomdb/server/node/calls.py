@@ -10,13 +10,14 @@ from __future__ import annotations
 import contextlib
 import inspect
 import itertools
+import os
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, Protocol
 
 import msgspec
 
 from phantomdb import __version__
-from phantomdb.core.errors import InvalidArgument, NotLeader, SnapshotClosed
+from phantomdb.core.errors import InvalidArgument, LimitExceeded, NotLeader, SnapshotClosed
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.session_state import require
@@ -28,6 +29,7 @@ from phantomdb.protocol.answers import (
 )
 from phantomdb.protocol.errors import described
 from phantomdb.protocol.types import type_to_wire
+from phantomdb.protocol.values import unpacked
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.node import unreadable
 from phantomdb.server.node.paging import paged
@@ -44,6 +46,7 @@ if TYPE_CHECKING:
 
 PAGE_ROWS = 10_000                       # in an answer; the rest waits for "next"
 STREAM_BYTES = 8 << 20                   # of Arrow data in a page
+UPLOADED_CALL_BYTES_MAX = 2 << 30
 TEXTS_MAX = 1000                         # statements that a connection may refer to by number
 TEXT_LENGTH_MAX = 1 << 14                # longer statements contain their values, and are not repeated
 _READING_KEYS = ("get", "multi_get", "scan")
@@ -51,11 +54,12 @@ _KEY_VALUE = (*_READING_KEYS, "snapshot", "put", "delete", "write", "delete_rang
 _OF_TRANSACTION = ("get_for_update",)
 # Calls that may write, and so must take effect only once.
 _CHANGING = frozenset(("sql", "run", "many", "commit", "graphql", "documents", "kv", "load", "copy", "script",
-                       "import"))
+                       "import", "uploaded"))
+_IN_BULK = ("many", "documents", "kv")   # these may be uploaded
 # All other calls are statements.
 _KINDS = (dict.fromkeys(("hello", "cluster", "outcome", "commit", "rollback", "rollback_to", "forget", "item"),
                         Kind.CONTROL)
-          | dict.fromkeys(("load", "copy", "script", "import", "export", "database"), Kind.TRANSFER))
+          | dict.fromkeys(("load", "copy", "script", "import", "export", "database", "uploaded"), Kind.TRANSFER))
 _STATEMENT = Kind.STATEMENT
 # Methods of the database, and the role that each needs.
 _DATABASE = {"stats": Role.READER, "sync": Role.WRITER, "flush": Role.ADMIN, "compact": Role.ADMIN,
@@ -270,6 +274,19 @@ class Calls(SessionCalls):
 
     def call_many(self, text: str, rows: list[Any]) -> Answer:
         return Done(self._frontend("sql").execute_many(text, rows))
+
+    def call_uploaded(self, number: int) -> Answer:
+        """The call that an uploaded file has. A server with a lower limit of messages has it for these, too."""
+        limit = self._peer.message_bytes_max
+        limit = UPLOADED_CALL_BYTES_MAX if limit == MESSAGE_BYTES_MAX else limit
+        with self._uploaded(number) as file:
+            if (size := os.fstat(file.fileno()).st_size) > limit:
+                raise LimitExceeded(f"a call may have {limit:,} bytes, and this one has {size:,}: send it in parts")
+            call = unpacked(file.read())
+        match call:
+            case [_, str(name), *arguments] if name in _IN_BULK:
+                return self._by_name[name](*arguments)
+        raise InvalidArgument(f"an uploaded call is one of {', '.join(_IN_BULK)}")
 
     def _answered(self, result: Result, number: int | None = None) -> Rows:
         notices = list(self._frontend("sql").notices)
