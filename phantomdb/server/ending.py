@@ -1,15 +1,18 @@
-"""Makes the server's process end in time, whatever holds it up.
+"""The end of a server's process: it comes in time, whatever holds it up, and the log says why.
 
-    SIGTERM --> requests end --> database closes --> leave_if_told()
+    SIGTERM, or a failure --> requests end --> database closes --> "end" in the log --> leave_if_told()
        '------- shutdown_timeout_s and GRACE_S later: the process ends all the same
 
-A forced exit loses nothing: every acknowledged commit is in the database's log.
+The exit status is 0 only if a signal asked for the end and nothing has failed. A forced exit loses nothing: every
+acknowledged commit is in the database's log.
 """
 from __future__ import annotations
 
 import atexit
+import faulthandler
 import logging
 import os
+import signal
 import sys
 import threading
 from collections.abc import Iterator
@@ -18,78 +21,133 @@ from types import FrameType
 
 import uvicorn
 
+from phantomdb.core.errors import PhantomError
+
 GRACE_S = 5.0                            # for the database to close after the last request
+STDERR = 2
 log = logging.getLogger("phantomdb.server")
 _told = threading.Event()                # the process was told to end
 
 
-class Deadline:
-    """The shutdown timer. It starts when the process is told to end."""
+class Ending:
+    """Why the server ends, and the timer of its shutdown. Any thread may call told() and fail()."""
 
     def __init__(self, duration_s: float) -> None:
-        self._duration_s = duration_s
-        self._timer: threading.Timer | None = None
-
-    def begin(self) -> None:
-        _told.set()
-        if self._timer is None:
-            self._timer = threading.Timer(self._duration_s, self._end)
-            self._timer.daemon = True
-            self._timer.start()
+        self._timer = threading.Timer(duration_s, self._force)
+        self._timer.daemon = True
+        self._begun = threading.Lock()                       # taken by whoever starts the timer
+        self._signal: int | None = None                      # the first of each counts
+        self._failure: BaseException | None = None
+        self.is_serving = False                              # before that, an error is for whoever starts the server
 
     @property
     def has_begun(self) -> bool:
-        return self._timer is not None
+        return self._begun.locked()
 
-    def cancel(self) -> None:
-        if self._timer is not None:
+    def told(self, number: int) -> None:
+        _told.set()
+        self._signal = self._signal or number
+        self._begin()
+
+    def fail(self, error: BaseException) -> None:
+        self._failure = self._failure or error
+        self._begin()
+
+    def _begin(self) -> None:
+        if self._begun.acquire(blocking=False):
+            self._timer.start()
+
+    @contextmanager
+    def watching(self) -> Iterator[None]:
+        """Wraps the server's whole life. A signal's handler raises SystemExit anywhere; the interrupted code may wrap
+        it in another error, as Python 3.11 does while it creates a class, and it may replace a failure."""
+        signal.signal(signal.SIGTERM, self._exit)
+        if signal.getsignal(signal.SIGHUP) is signal.SIG_DFL:    # a closed terminal ends it, unless under nohup
+            signal.signal(signal.SIGHUP, self._hang_up)
+        if not faulthandler.is_enabled():
+            faulthandler.enable(STDERR, all_threads=False)   # SIGSEGV and its like get a last word, too
+        try:
+            yield
+            if self._signal is None and self._failure is None:
+                raise PhantomError("the server has stopped without a signal or an error, which is a bug")
+        except BaseException as error:
+            cause = error.__cause__ if isinstance(error.__cause__, SystemExit) else error
+            if isinstance(cause, KeyboardInterrupt):
+                self._signal = self._signal or signal.SIGINT
+            elif not isinstance(cause, SystemExit):
+                self._failure = self._failure or cause
+            elif cause.code or self._signal is None:
+                self._failure = self._failure or PhantomError(f"a part of the server has called exit({cause.code})")
+            if (self._failure or cause) is error:
+                raise
+            raise self._failure or cause from None
+        else:
+            if self._failure is not None:
+                raise self._failure
+        finally:
             self._timer.cancel()
+            if self.is_serving or self._failure is None:
+                self._log()
 
-    @staticmethod
-    def _end() -> None:
-        log.warning("the shutdown took too long: exiting with work still running")
-        _leave()
+    def _exit(self, number: int, _frame: FrameType | None) -> None:
+        """Runs before uvicorn installs its handlers, and when it re-raises the signal after its shutdown."""
+        self.told(number)
+        sys.exit()
+
+    def _hang_up(self, number: int, _frame: FrameType | None) -> None:
+        self.told(number)
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    def _force(self) -> None:
+        self._log(forced="the shutdown took too long, and work was still running")
+        _leave(int(self._failure is not None))
+
+    def _log(self, **more: str) -> None:
+        """Whatever the level of the log. The message of an unexpected error may quote data, so it is left out."""
+        failure, trace = self._failure, None
+        if failure is None:
+            reason = signal.Signals(self._signal or signal.SIGTERM).name
+        elif isinstance(failure, PhantomError | OSError):
+            reason = str(failure) or type(failure).__name__
+        else:
+            reason, trace = "an internal error", (type(failure), failure, failure.__traceback__)
+        level = logging.ERROR if failure is not None else logging.WARNING if more else logging.INFO
+        log.handle(log.makeRecord(log.name, level, __file__, 0, "end", (), trace, extra={"facts": {
+            "reason": reason, "status": int(failure is not None), **more}}))
 
 
 class Server(uvicorn.Server):
     """uvicorn's server with a deadline for its shutdown."""
 
-    def __init__(self, config: uvicorn.Config, deadline: Deadline) -> None:
+    def __init__(self, config: uvicorn.Config, ending: Ending) -> None:
         super().__init__(config)
-        self._deadline = deadline
+        self._ending = ending
+
+    def stop(self) -> None:
+        """Any thread may call this."""
+        self.should_exit = True
 
     def handle_exit(self, sig: int, frame: FrameType | None) -> None:
-        self._deadline.begin()
+        self._ending.told(sig)
         super().handle_exit(sig, frame)
 
     async def main_loop(self) -> None:
         """A signal that came before uvicorn installed its handlers may have been lost: Python ignores what a handler
         raises inside a weak reference's callback, and imports run such callbacks."""
-        self.should_exit = self.should_exit or self._deadline.has_begun
+        if self._ending.has_begun:
+            self.should_exit = True
         await super().main_loop()
-
-
-@contextmanager
-def unwrapping_exit() -> Iterator[None]:
-    """A signal's handler raises SystemExit anywhere, and the interrupted code may wrap it in another error, as Python
-    3.11 does while it creates a class. The process then still exits normally."""
-    try:
-        yield
-    except Exception as error:
-        if isinstance(error.__cause__, SystemExit):
-            raise error.__cause__ from None
-        raise
 
 
 def leave_if_told() -> None:
     """Exit at once if the process was told to end; the database must be closed. A normal exit waits for threads and
     frees what a statement has left, which may take as long as the statement would have."""
     if _told.is_set():
-        _leave()
+        _leave(0)
 
 
-def _leave() -> None:
+def _leave(status: int) -> None:
     atexit._run_exitfuncs()                                  # the log's last lines, temporary files
     with suppress(AttributeError, OSError, ValueError):      # it was closed, or nobody reads it
         sys.stdout.flush()
-    os._exit(0)
+    os._exit(status)

@@ -1,4 +1,4 @@
-"""A process that serves one database until it is told to end.
+"""A process that serves one database until it is told to end, or fails.
 
     SIGTERM, SIGINT, SIGHUP --> no new connections --> what runs is answered --> transactions rolled back --> the end
 """
@@ -6,11 +6,8 @@ from __future__ import annotations
 
 import gc
 import os
-import signal
-import sys
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, suppress
-from functools import partial
 from pathlib import Path
 
 from phantomdb.core.errors import InvalidArgument, StorageError
@@ -22,7 +19,7 @@ from phantomdb.server.callers import is_loopback
 from phantomdb.server.certificates import renewing, tls_context
 from phantomdb.server.cluster.home import Addresses, Home
 from phantomdb.server.connections import http_config
-from phantomdb.server.ending import GRACE_S, Deadline, Server, unwrapping_exit
+from phantomdb.server.ending import GRACE_S, Ending, Server
 from phantomdb.server.listening import listen, reserve, take_all_files
 from phantomdb.server.options import ServerOptions
 from phantomdb.server.parts import application
@@ -49,26 +46,16 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
         require_keys(host, keys_file)
     tls = tls_context(certificate, certificate_key)
     gc.set_threshold(*GARBAGE_THRESHOLDS)
-    deadline = Deadline(options.shutdown_timeout_s + GRACE_S)
-
-    def end(*_: object) -> None:
-        """Runs before uvicorn installs its handlers, and when it re-raises the signal after its shutdown."""
-        deadline.begin()
-        sys.exit()
-
-    signal.signal(signal.SIGTERM, end)
-    if signal.getsignal(signal.SIGHUP) is signal.SIG_DFL:    # a closed terminal ends it, unless under nohup
-        signal.signal(signal.SIGHUP, lambda *_: os.kill(os.getpid(), signal.SIGTERM))
+    ending = Ending(options.shutdown_timeout_s + GRACE_S)
     take_all_files()
-    with unwrapping_exit(), ExitStack() as stack:
-        stack.callback(deadline.cancel)                      # runs last
+    logs.begin(log_level)
+    with ending.watching(), ExitStack() as stack:
         if tls is not None and certificate is not None:
             stack.enter_context(renewing(tls, certificate, certificate_key))
         listener = stack.enter_context(listen(host, port))
         others = {name: stack.enter_context(listen(host, wire_frontend(name).port if chosen is None else chosen))
                   for name, chosen in (protocols or {}).items()}
         node_listener = None if node_port is None else stack.enter_context(listen(host, node_port))
-        logs.begin(log_level)
         url_host = f"[{host}]" if ":" in host else host
         urls = {name: f"{name}{'' if tls is None else 's'}://{url_host}:{one.getsockname()[1]}"
                 for name, one in {"http": listener, **others}.items()}
@@ -90,6 +77,8 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
         if started is not None:
             for url in urls.values():
                 started(url)
+        ending.is_serving = True
+        home.watch_failure(ending.fail)
         moves = -1
         while moves != home.moves:                           # serve again after the database was reopened
             moves = home.moves
@@ -113,14 +102,12 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
                 # Duplicates, because the application closes its sockets at the end.
                 copies = {name: life.enter_context(one.dup()) for name, one in others.items()}
                 app = application(database, None, copies, tls, home, admission)
-                server = Server(http_config(app, admission, tls), deadline)
-                home.stop_with(partial(setattr, server, "should_exit", True), moves)
+                server = Server(http_config(app, admission, tls), ending)
+                home.stop_with(server.stop, moves)
                 try:
                     server.run([life.enter_context(listener.dup())])
                 except KeyboardInterrupt:
                     return
-        if home.failure is not None:
-            raise home.failure
 
 
 def require_keys(host: str, file: Path) -> None:

@@ -44,6 +44,7 @@ class ServedDatabase:
         self._stop: Callable[[], object] | None = None
         self.moves = 0
         self.failure: BaseException | None = None            # the error that ends the server
+        self._failed: Callable[[BaseException], object] | None = None
 
     def _open_as_node(self) -> None:
         with advice_for_damage():
@@ -73,6 +74,13 @@ class ServedDatabase:
             if self.moves != moves or self.failure is not None:
                 stop()
 
+    def watch_failure(self, failed: Callable[[BaseException], object]) -> None:
+        """Have `failed` called with the error that ends the server, before anything is stopped."""
+        with self._changed:
+            self._failed = failed
+            if self.failure is not None:
+                failed(self.failure)
+
     # ---------------------------------------------------------------- for other threads
 
     def move(self, work: Callable[[], Any]) -> None:
@@ -86,7 +94,7 @@ class ServedDatabase:
         try:
             work()
         except BaseException as error:
-            self.failure = error
+            self.fail(error)
             raise
         finally:
             with self._changed:
@@ -102,6 +110,8 @@ class ServedDatabase:
     def fail(self, error: BaseException) -> None:
         """The node cannot go on; the server ends, and says why."""
         with self._changed:
-            self.failure = error
+            self.failure = self.failure or error
+            if self._failed is not None:
+                self._failed(self.failure)
             if self._stop is not None:
                 self._stop()
