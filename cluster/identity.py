@@ -40,6 +40,7 @@ class Identity(Struct):
     locations: dict[int, Location] = field(default_factory=dict, name="places")
     keys: tuple[str, str] | None = None  # public and secret key between nodes; None: all on one machine
     renewed: KeySet | None = None        # all of them, once a renewal has begun; `keys` is then the pair in use
+    differs: bool = False                # its data is not the others', and must be replaced before it serves again
 
     @property
     def key_set(self) -> KeySet | None:

@@ -30,6 +30,7 @@ from phantomdb.cluster.key_renewal import KeyRenewal
 from phantomdb.cluster.keys import KeyMessage, KeySet
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.members import Members
+from phantomdb.cluster.messages import Append
 from phantomdb.cluster.raft import Raft, Turn
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint, OutgoingCheckpoints
@@ -83,6 +84,7 @@ class Node:
         self._replace = replace
         self._arrived: Checkpoint | None = None                              # waits to replace the database
         self._is_ending = self._is_syncing = False
+        self.is_frozen = False                               # see freeze()
         self._sync_due = threading.Lock()                    # released when a sync is due
         self._sync_due.acquire()
         self._threads = [threading.Thread(target=self._work, args=(work,), name=f"phantomdb-{name}", daemon=True)
@@ -156,6 +158,29 @@ class Node:
         self._reads[self._read_number] = future
         raft.read(self._read_number, now)
         return self._read_number
+
+    # ---- replacing a database whose data is wrong ---------------------------------------------------
+
+    def freeze(self) -> tuple[int, int]:
+        """Take no more entries, and return the term and index of the last. Only a checkpoint that is at least as new
+        may replace the database: this node has acknowledged them all."""
+        def freeze(raft: Raft, _now: float) -> tuple[int, int]:
+            self.is_frozen = True
+            return raft.term_index.newest.term, self.log.last
+
+        return self.call(freeze)
+
+    def replace_from(self, source: int) -> None:
+        """After freeze(): fetch this replica's checkpoint, and take entries again once it is installed."""
+        self._post(partial(self._copying.fetch_from, source))
+
+    def thaw(self) -> None:
+        self.is_frozen = False
+
+    def offer(self, term: int, index: int) -> None:
+        """Offer no checkpoint any more that ends before this entry."""
+        if isinstance(self._copying.source, OutgoingCheckpoints):
+            self._copying.source.drop_before(term, index)
 
     # ---- threads ---------------------------------------------------------------------------------
 
@@ -255,12 +280,15 @@ class Node:
             elif isinstance(message, KeyMessage):
                 if self.key_renewal:
                     self.key_renewal.step(message)
-            else:
+            elif not (self.is_frozen and isinstance(message, Append)):
                 # Read the clock after receiving: the leader lease must not start before the leader sent the message.
                 self.raft.step(message, time.monotonic())
 
     def _install(self, checkpoint: Checkpoint) -> None:
-        if self.raft.needs(checkpoint.section):
+        section, newest = checkpoint.section, self.raft.term_index.newest
+        has_all = (section.term, section.last) >= (newest.term, self.log.last)
+        if (self.is_frozen and has_all and not self.raft.leading) or self.raft.needs(section):
+            self.is_frozen = False
             self.log.sync()                                  # term and vote outlive the database
             self.log.renew(self._replace(self._arrival))
             self._copying.source = OutgoingCheckpoints(self.log.store)

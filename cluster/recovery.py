@@ -53,6 +53,7 @@ def recover(directory: str, without: set[int]) -> Survivor:
         identity.cluster = os.urandom(16).hex()
         identity.keys, identity.renewed = identity.keys and identities.new_keys(), None
         identity.locations = {identity.replica: identity.locations[identity.replica]}
+        identity.differs = False                             # its data is all that is left
         identity.write(directory)
         term, newest_id = log.state().term + 1, log.sections()[-1].members.newest_id
         log.save(State(term, identity.replica))

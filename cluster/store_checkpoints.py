@@ -66,6 +66,12 @@ class OutgoingCheckpoints:
                 self._thread.start()
             return None
 
+    def drop_before(self, term: int, index: int) -> None:
+        """Let a checkpoint that ends before this entry expire now; the next request makes a new one."""
+        with self._mutex:
+            if (kept := self._checkpoint) is not None and (kept.section.term, kept.section.last) < (term, index):
+                self._checkpoint, self._asked = None, float("-inf")
+
     def _make(self) -> None:
         try:
             with self._store.use():                              # close() waits for it

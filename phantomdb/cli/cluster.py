@@ -12,6 +12,11 @@ from phantomdb.cli.exit_status import EXIT_FAILED
 PAUSE_S = 0.1
 nodes = typer.Typer(help="Look at a cluster's nodes, take one out, let another one lead.", no_args_is_help=True)
 Url = Annotated[str, typer.Argument(metavar="URL", help="Any node: phantomdb://[KEY@]HOST:PORT, or HOST:PORT.")]
+PROBLEMS = {
+    "catching_up": "takes no new commits yet: it is catching up",
+    "went_back": "has lost commits, as if its folder was put back from a copy, and gets them again",
+    "differs": "has other data than the majority; it serves nobody until it has a copy of theirs",
+    "disagrees": "is among nodes whose data differs, and none has a majority: see phantomdb cluster verify"}
 
 
 @nodes.command()
@@ -28,6 +33,9 @@ def status(
     print_table("", ["node", "address", "role", "answers", "behind"], [
         [str(node["node"]), node["address"] or "?", node["role"], _answers(node), _behind(node)]
         for node in cluster["nodes"]])
+    for node in cluster["nodes"]:
+        if problem := PROBLEMS.get(node.get("problem")):     # older servers name none
+            typer.echo(f"Node {node['node']} {problem}.")
     typer.echo(_verdict(cluster))
     if all((node["format"] or 0) > cluster["format"] for node in cluster["nodes"]):
         typer.echo(f"They use format {cluster['format']}, and all read a newer one: see phantomdb cluster finalize.")
@@ -50,8 +58,12 @@ def _verdict(cluster: dict[str, Any]) -> str:
         return "No leader: the nodes that reach each other are not a majority, or are just electing one."
     if survives > 0:
         return f"Survives the failure of {survives} node{'s' if survives > 1 else ''}."
+    if survives < 0:
+        return "Commits wait: too few voters take them."
     if voters < 3:
         return "Survives no failure yet: that takes three nodes."
+    if all(node["is_alive"] for node in cluster["nodes"]):
+        return "Survives no further failure until all have the data."
     return "Survives no further failure: start the nodes that do not answer, or replace them."
 
 
@@ -84,7 +96,8 @@ def verify(url: Url) -> None:
         [str(node), "?" if digest is None else "the same" if digest == usual else "something else"]
         for node, digest in digests.items()])
     if answers.count(usual) < len(answers):
-        typer.echo("They differ. Replace the odd one out: start a new node with --join, then remove the old one.")
+        typer.echo("They differ. A node that is outvoted gets rebuilt by itself; to replace one now, start a new node "
+                   "with --join, then remove the old one.")
         raise typer.Exit(EXIT_FAILED)
 
 

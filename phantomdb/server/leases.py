@@ -7,6 +7,7 @@ from __future__ import annotations
 import asyncio
 import secrets
 from collections.abc import Callable
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Literal
 
@@ -19,6 +20,7 @@ from phantomdb.server.node.receipts import TokenReceipt
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
+    from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.admission.quotas import Place, Quota
     from phantomdb.server.callers import Callers
@@ -37,7 +39,7 @@ class TransactionBusy(RequestError):
 
 @dataclass(slots=True, eq=False)
 class Lease:
-    """`timer` rolls it back, and is None while a request uses it. `forget` comes from Callers.watch()."""
+    """`timer` rolls it back, and is None while a request uses it. `forget` ends its watches."""
 
     caller: Caller
     session: Session
@@ -46,6 +48,7 @@ class Lease:
     forget: Callable[[], None]
     token: str
     receipt: TokenReceipt
+    term: Term                                               # it is lost with this
     failure: PhantomError | None = None                      # of its commit
     timer: asyncio.TimerHandle | None = None
 
@@ -65,8 +68,17 @@ class Leases:
         """`place` is the transaction's in the quota."""
         token = secrets.token_urlsafe(24)
         session.commits = receipt = TokenReceipt(token, session)
-        lease = Lease(caller, session, duration_s, place, self._callers.watch(caller, lambda: self._revoke(lease)),
-                      token, receipt)
+        assert session.rows is not None
+        loop, term = asyncio.get_running_loop(), session.rows.transaction.term
+
+        def lose() -> None:
+            with suppress(RuntimeError):                     # the loop has ended
+                loop.call_soon_threadsafe(self._revoke, lease)
+
+        watches = ExitStack()
+        lease = Lease(caller, session, duration_s, place, watches.close, token, receipt, term)
+        watches.callback(self._callers.watch(caller, lambda: self._revoke(lease)))
+        watches.callback(term.watch(lose))
         self._leases[token] = lease
         self._begin(lease)
         return lease
@@ -83,8 +95,8 @@ class Leases:
     def find(self, token: str, caller: Caller) -> Lease:
         """Raises NotFound if there is none, or it belongs to another caller."""
         lease = self._leases.get(token)
-        if lease is None or lease.caller != caller:
-            raise NotFound("there is no such transaction: it has ended, or its lease has run out")
+        if lease is None or lease.caller != caller or lease.term.is_over:
+            raise NotFound("there is no such transaction: it has ended, its lease has run out, or its leader was lost")
         return lease
 
     def take(self, lease: Lease) -> None:
@@ -98,7 +110,7 @@ class Leases:
         """The request has ended, and maybe the transaction with it."""
         if lease.session.in_transaction:
             self._begin(lease)
-            if not self._callers.knows(lease.caller):
+            if lease.term.is_over or not self._callers.knows(lease.caller):
                 self._revoke(lease)
         else:
             receipt = lease.receipt
@@ -109,7 +121,8 @@ class Leases:
         lease.timer = asyncio.get_running_loop().call_later(lease.duration_s, self._expire, lease)
 
     def _revoke(self, lease: Lease) -> None:
-        """The caller's key was removed. A request that uses the transaction is being cancelled, and gives it back."""
+        """The caller's key was removed, or the term is over. A request that uses the transaction is being cancelled,
+        and gives it back."""
         if lease.timer is not None:
             lease.timer.cancel()
             self._expire(lease)

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from starlette.requests import HTTPConnection, Request
 
-from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors import NotLeader, PhantomError
 from phantomdb.core.query import context
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import StatementCancelled, StatementTimeout
@@ -38,6 +38,7 @@ from phantomdb.server.leases import Lease, Leases
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.core.query.session import Session
+    from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.cluster.home import Home
@@ -51,6 +52,8 @@ GRACE_S = 1.0                            # for a cancelled statement to stop; so
 LOOK_S = 1.0                             # between checks whether the event loop has ended
 # Set for a request that a follower may answer; otherwise None.
 MAX_STALENESS_S: ContextVar[float | None] = ContextVar("max_staleness_s", default=None)
+# Set for a request that has reached the leader of a cluster: it runs in this term or not at all.
+TERM: ContextVar[Term | None] = ContextVar("term", default=None)
 
 
 async def _never() -> None:
@@ -210,7 +213,7 @@ class RequestSession:
     def __init__(self, service: Service, caller: Caller, lease: Lease | None, cancellation: Cancellation) -> None:
         self._service, self._caller, self._lease = service, caller, lease
         self._cancellation = cancellation
-        self._max_staleness_s = MAX_STALENESS_S.get()        # read here, in the request's task
+        self._max_staleness_s, self._term = MAX_STALENESS_S.get(), TERM.get()        # read in the request's task
         if lease is not None:
             service.leases.take(lease)
 
@@ -226,12 +229,29 @@ class RequestSession:
         session.within = self._cancellation
         try:
             # for reads outside a statement, such as a document cursor's
-            with context.use(context.StatementContext(cancellation=self._cancellation)):
+            with self._in_term(), context.use(context.StatementContext(cancellation=self._cancellation)):
                 yield session
         finally:
             session.within = None
             if lease is None:
                 session.close()
+
+    @contextmanager
+    def _in_term(self) -> Iterator[None]:
+        """Ends the block's statements with NotLeader when this node stops leading."""
+        if self._term is None:
+            yield
+            return
+        forget = self._term.watch(self._cancellation.cancel)
+        try:
+            self._term.require()
+            yield
+        except StatementCancelled:
+            if self._term.is_over:
+                raise NotLeader("this node stopped leading while the request ran") from None
+            raise
+        finally:
+            forget()
 
     def work(self, work: Work[T], turn: Turn | None) -> T:
         thread.on_wait = None if turn is None else turn.set_blocked

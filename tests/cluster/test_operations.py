@@ -27,7 +27,7 @@ from phantomdb.server.cluster import condition, membership
 from phantomdb.server.cluster import member as members
 from phantomdb.server.cluster.condition import Condition, Conditions, packed
 from phantomdb.server.cluster.digest import digest
-from phantomdb.server.node import loop
+from phantomdb.server.node import server_state
 from phantomdb.server.parts import application
 
 
@@ -134,7 +134,7 @@ def test_an_heir_that_has_not_heard_of_it_is_told_again(nodes: list[Nearby], mon
 
 def test_who_asks_a_node_may_wait_for_long(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
     """A comparison of much data takes its time, and no hello comes before it."""
-    monkeypatch.setattr(loop, "STRANGER_S", 0.5)
+    monkeypatch.setattr(server_state, "STRANGER_S", 0.5)
     monkeypatch.setattr(members, "digest", lambda *_: time.sleep(1.5) or "the same")
     assert set(compared(nodes[1].address).values()) == {"the same"}
 

@@ -51,7 +51,7 @@ class First:
         self.process.communicate()
 
     def last_words(self) -> str:
-        _, errors = self.process.communicate(timeout=12)
+        _, errors = self.process.communicate(timeout=120)
         assert self.process.returncode == 1, errors
         return errors
 

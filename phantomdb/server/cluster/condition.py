@@ -31,6 +31,7 @@ class Condition(msgspec.Struct, frozen=True):
     keys_ns: int = 0                     # mtime and content of its key file
     keys: bytes = b""
     committed: int = 0                   # the timestamp of its newest visible commit; 0 from older versions
+    differs: bool | None = None          # see comparison.py; None from older versions, which do not compare
 
 
 class Conditions:
@@ -41,10 +42,10 @@ class Conditions:
         self._reserve_bytes = reserve_bytes
         self._others: dict[int, tuple[float, float, Condition]] = {}         # (heard at, how far it is ahead, ...)
 
-    def own(self, committed: int) -> Condition:
+    def own(self, committed: int, differs: bool) -> Condition:
         file = self._secrets / keys.FILE_NAME
         changed_ns, data = (file.stat().st_mtime_ns, file.read_bytes()) if file.exists() else (0, b"")
-        return Condition(now(), free_bytes(self._directory), changed_ns, data, committed)
+        return Condition(now(), free_bytes(self._directory), changed_ns, data, committed, differs)
 
     def learn(self, replica: int, data: bytes) -> Condition:
         """Record the condition that another node has packed."""
@@ -54,6 +55,19 @@ class Conditions:
             log.info("keys", extra={"facts": {"from_node": replica}})
         return condition
 
+    def is_current(self, replica: int) -> bool:
+        """Whether a node is known to run a version that compares data, and checks the term of forwarded requests."""
+        return replica == self._replica or (replica in self._others and self._others[replica][2].differs is not None)
+
+    def note_differs(self, replica: int) -> None:
+        """A node that has reported its condition differs, until its next report."""
+        heard, ahead_s, condition = self._others[replica]
+        self._others[replica] = heard, ahead_s, msgspec.structs.replace(condition, differs=True)
+
+    def differing(self) -> set[int]:
+        """The other nodes that last said that their data differs."""
+        return {replica for replica, (_, _, condition) in list(self._others.items()) if condition.differs}
+
     def better(self, voters: Iterable[int]) -> tuple[int, str]:
         """Who should lead instead of this node, and why; (0, ""): nobody."""
         recent = {replica: (ahead_s, condition) for replica in voters if replica in self._others
@@ -61,7 +75,8 @@ class Conditions:
         clocks = sorted([0.0, *(ahead_s for ahead_s, _ in recent.values())])
         middle_s = clocks[(len(clocks) - 1) // 2]
         fit = [replica for replica, (ahead_s, condition) in recent.items()
-               if condition.free_bytes >= self._reserve_bytes and ahead_s - middle_s < AHEAD_S]
+               if condition.free_bytes >= self._reserve_bytes and ahead_s - middle_s < AHEAD_S
+               and not condition.differs]
         reason = ("its disk is nearly full" if free_bytes(self._directory) < self._reserve_bytes else
                   f"its clock is {-middle_s:.0f} s ahead" if -middle_s > AHEAD_S else "")
         return (fit[0], reason) if reason and fit else (0, "")

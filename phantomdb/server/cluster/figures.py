@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from itertools import accumulate
 from typing import TYPE_CHECKING
 
-from prometheus_client.core import GaugeMetricFamily, HistogramMetricFamily, Metric
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 
 from phantomdb.cluster.commit_times import BOUNDS_S
 
@@ -24,18 +24,29 @@ class ClusterFigures:
                 ("term", "Elections that this node knows of", status.term),
                 ("leads", "1: this node leads", int(leads)),
                 ("has_leader", "1: this node knows a leader", int(status.leader is not None)),
+                ("differs", "1: this node's data differs from the others', and it serves nobody",
+                 int(self._member.identity.differs)),
                 ("voters", "Nodes that vote", sum(node.role != "learner" for node in status.nodes))):
             yield GaugeMetricFamily(f"phantomdb_cluster_{name}", meaning, value)
+        yield CounterMetricFamily("phantomdb_cluster_rebuilds", "How often this node's data differed and was replaced",
+                                  self._member.comparison.rebuilds)
         if status.survives is not None:
             yield GaugeMetricFamily("phantomdb_cluster_survives", "How many more nodes may fail", status.survives)
             alive = GaugeMetricFamily("phantomdb_cluster_node_alive", "1: the node answers the leader", labels=["node"])
             lag = GaugeMetricFamily("phantomdb_cluster_node_lag_seconds",
                                     "How much older its newest commit is than the leader's", labels=["node"])
+            differs = GaugeMetricFamily("phantomdb_cluster_node_differs", "1: the node's data is not the majority's",
+                                        labels=["node"])
+            compared = GaugeMetricFamily("phantomdb_cluster_node_compared_seconds",
+                                         "Time since all its data was found equal to the others'", labels=["node"])
             for node in status.nodes:
+                differs.add_metric([str(node.node)], int(node.problem in ("differs", "disagrees")))
+                if node.compared_s is not None:
+                    compared.add_metric([str(node.node)], node.compared_s)
                 alive.add_metric([str(node.node)], int(node.is_alive))
                 if node.lag_s is not None:
                     lag.add_metric([str(node.node)], node.lag_s)
-            yield from (alive, lag)
+            yield from (alive, lag, differs, compared)
         bounds = [*map(str, BOUNDS_S), "+Inf"]
         yield HistogramMetricFamily(
             "phantomdb_cluster_commit_seconds", "Time until a majority has a commit of this leader, sampled",

@@ -110,7 +110,7 @@ class Gossip:
         identity, raft = self._identity, self._node.raft
         locations = [location for location in list(identity.locations.values())
                      if location.replica == identity.replica or not raft.has_removed(location.replica)]
-        condition = self.conditions.own(self._node.log.replica.committed)
+        condition = self.conditions.own(self._node.log.replica.committed, identity.differs)
         return identity.replica, packed(locations), packed_condition(condition)
 
     def _hear(self, replica: int, locations: bytes, data: bytes) -> None:
@@ -129,6 +129,11 @@ class Gossip:
             changed = self._identity.with_keys(keys)
             changed.write(self._served.directory)
             self._identity.keys, self._identity.renewed = changed.keys, changed.renewed
+
+    def set_differs(self, differs: bool) -> None:
+        with self._mutex:
+            self._identity.differs = differs
+            self._identity.write(self._served.directory)
 
     def learn(self, data: bytes) -> None:
         """Merge another node's list of addresses."""

@@ -22,17 +22,19 @@ from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.node import Node
 from phantomdb.cluster.raft import Raft
+from phantomdb.cluster.raft_state import Impossible
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.transport import Transport
 from phantomdb.core.catalog.upkeep import needs_upkeep
-from phantomdb.core.errors import InvalidArgument, NewerFormat, NotLeader, PhantomError
+from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, NotLeader, PhantomError
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
 from phantomdb.protocol.errors import NumberTaken
 from phantomdb.protocol.questions import ask_once
 from phantomdb.protocol.sockets import shown
 from phantomdb.server.cluster import membership, status
+from phantomdb.server.cluster.comparison import Comparison
 from phantomdb.server.cluster.digest import digest
 from phantomdb.server.cluster.gossip import Gossip
 from phantomdb.server.cluster.options import SharedOptions
@@ -54,7 +56,7 @@ CHANGE_S = 8.0                           # for a change of members or leader; th
 HAND_OVERS = 3                           # attempts; commits wait during each
 GOODBYE_S = 1.0                          # for the hand-over when a server stops
 # The questions for which a node needs no key, since it knows the cluster's password.
-OF_NODES = frozenset(("options", "places"))
+OF_NODES = frozenset(("places", "options", "compare", "differs", "offer"))
 log = logging.getLogger("phantomdb.server")
 
 
@@ -79,11 +81,13 @@ class Member:
             self.node.keep_keys(keys, self.gossip.save_keys)
         self._options = SharedOptions(served, self._tell_options)
         self._is_ending = threading.Event()
+        self.comparison = Comparison(served, identity, self.node, self.gossip)
         self._fresh_at = float("-inf")                       # all commits before this time are readable here
         self._had_leader_at = time.monotonic()
         self._led_term = -1                                  # the last term of consensus in which this node led
         self._resumed: Term | None = None                    # the last term whose upkeep has begun
-        self._thread = threading.Thread(target=self._look, name="phantomdb-members", daemon=True)
+        self._threads = [threading.Thread(target=self._work, args=(work,), name=f"phantomdb-{name}", daemon=True)
+                         for name, work in (("members", self._tend), ("comparison", self._compare))]
 
     def start(self) -> None:
         """Raises NodeOutdated or NodeRemoved if the others say so at once."""
@@ -96,14 +100,16 @@ class Member:
             raise self._served.failure
         self.node.start()
         self._connect()
-        self._thread.start()
+        for thread in self._threads:
+            thread.start()
         self._options.start(self._is_ending)
 
     def close(self) -> None:
         self._is_ending.set()
         self.gossip.close()
-        if self._thread.ident is not None:                   # else start() has failed before it
-            self._thread.join()
+        for thread in self._threads:
+            if thread.ident is not None:                     # else start() has failed before it
+                thread.join()
         if self.node.raft.leading and self.node.failure is None:
             self.node.hand_over(GOODBYE_S)
         self.node.stop()
@@ -113,6 +119,7 @@ class Member:
         served = self._served
         before = served.database.store
         served.move(lambda: served.reopen(lambda: arrival.install(before)))
+        self.comparison.replaced()
         log.info("cluster", extra={"facts": {"node": self.replica, "is": "up to date by another node's tables"}})
         return served.database.store
 
@@ -124,7 +131,9 @@ class Member:
         node takes the calls."""
         began, raft = time.monotonic(), self.node.raft
         while True:
-            term = self.node.log.store.term
+            if self.identity.differs:
+                raise self.elsewhere("this node's data differs from the others', and is being replaced")
+            term = self.term
             if self.node.log.replica.strict_ts() and not term.is_over:
                 return term
             if reads_anywhere and began - self._fresh_at < max_staleness_s and not raft.is_recovering:
@@ -155,6 +164,37 @@ class Member:
     @property
     def needs_no_vote(self) -> bool:
         return self.node.raft.members.voting == (self.replica,)
+
+    @property
+    def term(self) -> Term:
+        """The term in which this node leads; otherwise one that is over."""
+        return self.node.log.store.term
+
+    @property
+    def is_sound(self) -> bool:
+        """Whether clients may read this node's data, as far as it knows."""
+        return not (self.identity.differs or self.node.raft.is_recovering)
+
+    def witness(self) -> int | None:
+        """An entry after which the current leader commits whatever is sent to it from now on, for has_ended_at(). None
+        if this node has none yet, or the leader's version might run a forwarded request in a later term."""
+        raft = self.node.raft
+        newest = raft.term_index.newest
+        return newest.last if newest.term == raft.term and self.gossip.conditions.is_current(raft.leader) else None
+
+    def has_ended_at(self, term: int, entry: int) -> bool:
+        """Whether this term of consensus has certainly ended without an entry after this one. Waits for an election."""
+        def is_last(raft: Raft, _now: float) -> bool:
+            last = raft.term_index.last_of(term)
+            return raft.term_index.at(raft.committed).term > term and last is not None and last <= entry
+
+        deadline = time.monotonic() + ELECTION_S
+        with suppress(NotLeader, TimeoutError):
+            while self.node.raft.term == term and self.expects_leader and time.monotonic() < deadline:
+                time.sleep(PAUSE_S)
+            self.require(reads_anywhere=True)
+            return self.node.call(is_last, ATTEMPT_S)
+        return False
 
     @property
     def leads(self) -> bool:
@@ -206,18 +246,23 @@ class Member:
 
         self.node.call(connect)
 
-    def _look(self) -> None:
+    def _work(self, work: Callable[[], None]) -> None:
         try:
-            self._tend()
+            work()
         except BaseException as error:  # noqa: BLE001    nobody else would see it
             self._served.fail(error)
+
+    def _compare(self) -> None:
+        while not self._is_ending.wait(self.comparison.pause_s):
+            with suppress(ChangeRefused, OSError, PhantomError):             # the next turn tries again
+                self.comparison.turn()
 
     def _tend(self) -> None:
         next_look = 0.0
         while not self._is_ending.wait(TICK_S):
             now, raft = time.monotonic(), self.node.raft
             if self.node.failure is not None:
-                self._served.fail(self.node.failure)
+                self._served.fail(_explained(self.node.failure))
                 return
             term = raft.term                                 # first, or it might be that of the next leader
             if raft.leader:
@@ -272,10 +317,15 @@ class Member:
 
     def asked(self, what: str, arguments: list[Any]) -> Any:
         questions: dict[str, Callable[..., Any]] = {
-            "invite": self._invite, "join": self._join, "places": self._locations, "status": self._status,
+            "invite": self._invite, "join": self._join, "status": self._status,
             "remove": self._take_out, "transfer": self._hand_over, "finalize": self._finalize,
-            "options": self._change_options, "moment": self._moment, "digest": self._digest,
-            "renew": self._renew_keys}
+            "moment": self._moment, "digest": self._digest, "renew": self._renew_keys}
+        if what in OF_NODES:
+            self._require_cluster(arguments[0])
+            arguments = arguments[1:]
+            questions |= {"places": self.gossip.answer, "options": self._change_options,
+                          "compare": self.comparison.answer, "differs": self.comparison.condemn,
+                          "offer": self.comparison.offer}
         if what not in questions:
             raise InvalidArgument(f"nodes have no request {what!r}")
         return questions[what](*arguments)
@@ -286,14 +336,13 @@ class Member:
 
     def _tell_options(self, named: Mapping[str, StoredValue]) -> None:
         if self.leads:
-            self._change_options(self.identity.passwords[0], named)
+            self._change_options(named)
         elif address := self.gossip.others().get(self.node.raft.leader):
             self.gossip.ask(address, "options", named)
         else:
             raise self.elsewhere()
 
-    def _change_options(self, cluster: str, named: Mapping[str, StoredValue]) -> None:
-        self._require_cluster(cluster)
+    def _change_options(self, named: Mapping[str, StoredValue]) -> None:
         self.require()
         self._options.change(named)
 
@@ -307,10 +356,6 @@ class Member:
     def _require_cluster(self, cluster: str) -> None:
         if not self.identity.accepts(cluster):
             raise InvalidArgument("this is a node of another cluster, or one whose keys have been replaced")
-
-    def _locations(self, cluster: str, replica: int, locations: bytes, condition: bytes) -> tuple[int, bytes, bytes]:
-        self._require_cluster(cluster)
-        return self.gossip.answer(replica, locations, condition)
 
     def _join(self, cluster: str, locations: bytes) -> bytes:
         """Add a learner. Raises NumberTaken or NotLeader."""
@@ -406,4 +451,13 @@ class Member:
 
     def seen(self) -> status.Status:
         """This node's view of the cluster."""
-        return self.node.call(partial(status.seen, self.identity, {}, {}))
+        return self.node.call(partial(status.seen, self.identity, self.comparison.problems(),
+                                      self.comparison.compared_at))
+
+
+def _explained(failure: BaseException) -> BaseException:
+    """The failure of consensus, in words for an operator."""
+    if not isinstance(failure, Impossible):
+        return failure
+    return CorruptionError(f"this node's log contradicts its cluster's: {failure}. Its folder may be an old copy, or a "
+                           "second server runs on a copy of it: start it with a new, empty folder and --join")

@@ -5,35 +5,48 @@
                         '-> all else, when another node leads --> the leader, with the same headers, key and body
 
 An ASGI middleware. The leader checks permissions as if it had been asked directly. A request is forwarded only once: a
-node that does not lead answers a forwarded request with 421, and the first node looks the leader up again.
+node that does not lead, or leads in another term, answers a forwarded request with 421, and the first node looks the
+leader up again.
+
+Nobody waits for a leader that has a successor. WebSockets and event streams end, so that their clients come again. A
+request goes to the successor if repeating it is harmless, or if the log shows that the old leader committed nothing
+after it was sent. Only otherwise does the client get commit_unknown.
 """
 from __future__ import annotations
 
 import asyncio
+import re
 import socket
 import ssl
 import time
 from collections.abc import AsyncIterator, Iterable
 from contextlib import suppress
+from dataclasses import dataclass
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
-from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
+from phantomdb.core.errors import CommitUnknown, PhantomError
 from phantomdb.server import failures
-from phantomdb.server.service import MAX_STALENESS_S
+from phantomdb.server.cluster.succession import Succession, within
+from phantomdb.server.service import MAX_STALENESS_S, TERM
 
 if TYPE_CHECKING:
     import httpcore
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+    from phantomdb.core.storage.term import Term
     from phantomdb.server.cluster.home import Home
     from phantomdb.server.cluster.member import Member
 
 OWN = frozenset(("/", "/graphiql", "/openapi.json", "/health", "/ready", "/metrics", "/backup"))
 READABLE = ("/sql", "/pages", "/collections", "/catalog")
 PASSED_ON = b"phantomdb-passed-on"       # the header of a forwarded request
-ELECTION_S = 4.0                         # how long a request waits for a leader
+TRANSFER = "/cluster/transfer"           # it ends the term itself, and leaves no trace in it
+# Requests by POST that may be repeated. A commit has a receipt.
+REPEATABLE = re.compile(r"/transactions(/[^/]+/(commit|rollback))?")
+SEARCH_S = 2.5                           # how long a request tries to reach a leader that is known
+GRACE_S, TRANSFER_GRACE_S = 0.5, 2.0     # for the answer of a leader that has stepped down
 PAUSE_S = 0.02
 CONNECT_S = 2.0
 BODY_BYTES_KEPT = 1 << 20                # buffered, to resend it when the leader has changed
@@ -56,6 +69,7 @@ class Relay:
         self._app, self._home = app, home
         self._pool: httpcore.AsyncConnectionPool | None = None
         self._tls: ssl.SSLContext | None = None
+        self._succession = Succession()
         self._trusted_ns = 0                                 # mtime of the trusted certificate
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
@@ -63,14 +77,21 @@ class Relay:
             try:
                 await self._app(scope, receive, send)
             finally:
+                await self._succession.close()
                 if self._pool is not None:
                     await self._pool.aclose()
             return
+        MAX_STALENESS_S.set(None)                            # a request may inherit the context of the one before it
+        TERM.set(None)
         member, path = self._home.member, scope["path"]
-        if member is None or member.leads or path in OWN or path.startswith("/console/"):
+        if member is None or path in OWN or path.startswith("/console/"):
             await self._app(scope, receive, send)
             return
-        if (max_staleness_s := _near(scope)) is not None:
+        term, passed_on = member.term, dict(scope["headers"]).get(PASSED_ON)
+        if not term.is_over and passed_on in (None, b"1", _mark(member.node.raft.term)):     # older versions send 1
+            await self._answer_here(term, scope, receive, send)
+            return
+        if (max_staleness_s := _near(scope)) is not None and member.is_sound:
             MAX_STALENESS_S.set(max_staleness_s)
             await self._app(scope, receive, send)
             return
@@ -78,10 +99,10 @@ class Relay:
         try:
             if isinstance(caller := scope["state"]["caller"], failures.Forbidden):
                 raise caller                                 # only this node sees the client's address
-            if any(name == PASSED_ON for name, _ in scope["headers"]):
+            if passed_on is not None:
                 raise NotMe
             if scope["type"] == "websocket":
-                await self._talk(await _leader(member), scope, receive, send)
+                await self._connect(member, scope, receive, send)
             else:
                 await self._pass_on(member, scope, receive, send)
         except PhantomError as error:
@@ -89,6 +110,24 @@ class Relay:
                 await send({"type": "websocket.close", "code": SERVICE_RESTART})
             else:
                 await failures.answer(error)(scope, receive, send)
+
+    async def _answer_here(self, term: Term, scope: Scope, receive: Receive, send: Send) -> None:
+        """As the leader."""
+        is_socket, is_begun = scope["type"] == "websocket", False
+
+        async def noted(message: Message) -> None:
+            nonlocal is_begun
+            is_begun = True
+            await send(message)
+
+        TERM.set(term)
+        try:
+            async with within(term, lambda: is_socket or (is_begun and scope["state"].get("is_endless"))):
+                await self._app(scope, receive, noted)
+        except TimeoutError:
+            if not term.is_over:
+                raise
+            await _end(scope, send)
 
     def _trusting(self) -> ssl.SSLContext:
         """Also trusts a leader that presents this server's own certificate, which may be self-signed."""
@@ -120,57 +159,78 @@ class Relay:
             work.result()
 
     async def _answered(self, member: Member, scope: Scope, body: _Body, send: Send) -> None:
-        deadline = time.monotonic() + ELECTION_S
-        while not await self._ask(await _leader(member), scope, body, send):
+        deadline = None
+        while True:
+            attempt = await _attempt(member)
+            with suppress(TimeoutError):
+                grace_s = TRANSFER_GRACE_S if scope["path"] == TRANSFER else GRACE_S
+                async with self._succession.limit(member, attempt.term, grace_s):
+                    await self._ask(attempt, scope, body, send)
+            if attempt.is_answered:                          # if only in part, the client sees a truncated answer
+                if not attempt.is_whole and scope["state"]["is_endless"]:
+                    await _end(scope, send)
+                return
+            if attempt.is_sent and not await _may_repeat(member, attempt, scope):
+                raise CommitUnknown("the leader was lost before it answered")
+            deadline = deadline or time.monotonic() + SEARCH_S
             if body.is_used_up or time.monotonic() > deadline:
-                raise member.elsewhere()
+                raise member.elsewhere("the leader does not answer")
             await asyncio.sleep(PAUSE_S)
 
-    async def _ask(self, leader: str, scope: Scope, body: _Body, send: Send) -> bool:
-        """False: the node has done nothing, because it does not lead or cannot be reached."""
+    async def _ask(self, attempt: _Attempt, scope: Scope, body: _Body, send: Send) -> None:
+        """Notes in `attempt` how far it came."""
         import httpcore
         if self._pool is None:
             self._pool = httpcore.AsyncConnectionPool(
                 self._trusting(), max_connections=None, max_keepalive_connections=IDLE_CONNECTIONS_MAX,
                 keepalive_expiry=IDLE_S)
-        target, query = urlsplit(leader), scope["query_string"]
+        target, query = urlsplit(attempt.url), scope["query_string"]
         url = httpcore.URL(scheme=target.scheme, host=target.hostname or "", port=target.port,
                            target=scope["raw_path"] + (b"?" + query if query else b""))
         if target.scheme == "https":
             self._trusting()
-        is_begun = False
-        try:
+        with suppress(httpcore.NetworkError, httpcore.ProtocolError, httpcore.ConnectTimeout):
             async with self._pool.stream(
-                scope["method"], url, headers=[*_passed(scope["headers"]), (PASSED_ON, b"1")], content=body.parts(),
-                extensions={"timeout": {"connect": CONNECT_S}},
+                scope["method"], url, headers=[*_passed(scope["headers"]), (PASSED_ON, _mark(attempt.term))],
+                content=body.parts(), extensions={"timeout": {"connect": CONNECT_S}, "trace": attempt.trace},
             ) as answer:
                 if answer.status == NotMe.status:
-                    return False
+                    attempt.is_sent = False
+                    return
                 headers = [one for one in _passed(answer.headers) if not one[0].startswith(b"access-control-")]
                 scope["state"]["is_endless"] = any(value.startswith(b"text/event-stream") for _, value in headers)
-                is_begun = True
+                attempt.is_answered = True
                 await send({"type": "http.response.start", "status": answer.status, "headers": headers})
                 async for part in answer.aiter_stream():
                     await send({"type": "http.response.body", "body": part, "more_body": True})
+                attempt.is_whole = True
                 await send({"type": "http.response.body", "body": b""})
-            return True
-        except (httpcore.ConnectError, httpcore.ConnectTimeout):
-            return False
-        except (httpcore.NetworkError, httpcore.ProtocolError):
-            if is_begun:                                     # the client sees a truncated answer
-                return True
-            if scope["method"] in ("GET", "HEAD"):
-                raise NotLeader("the leader was lost before it answered") from None
-            raise CommitUnknown("the leader was lost before it answered") from None
 
     # ---------------------------------------------------------------- WebSockets
 
-    async def _talk(self, leader: str, scope: Scope, receive: Receive, send: Send) -> None:
-        """NotLeader: the leader cannot be reached."""
+    async def _connect(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
+        """Raises NotLeader if no leader can be reached."""
+        await receive()                                      # the websocket.connect message
+        deadline = None
+        while True:
+            attempt = await _attempt(member)
+            with suppress(TimeoutError):
+                async with self._succession.limit(member, attempt.term, 0):
+                    await self._talk(attempt, scope, receive, send)
+            if attempt.is_answered:
+                if not attempt.is_whole:
+                    await _end(scope, send)
+                return
+            deadline = deadline or time.monotonic() + SEARCH_S
+            if time.monotonic() > deadline:
+                raise member.elsewhere("the leader does not answer")
+            await asyncio.sleep(PAUSE_S)
+
+    async def _talk(self, attempt: _Attempt, scope: Scope, receive: Receive, send: Send) -> None:
+        """Notes in `attempt` how far it came."""
         from websockets.asyncio.client import connect
         from websockets.exceptions import WebSocketException
-        await receive()                                      # the websocket.connect message
-        address, headers = urlsplit(leader), dict(scope["headers"])
+        address, headers = urlsplit(attempt.url), dict(scope["headers"])
         is_sealed = address.scheme == "https"
         tls: dict[str, Any] = {
             "ssl": self._trusting(), "server_hostname": address.hostname} if is_sealed else {}
@@ -185,12 +245,13 @@ class Relay:
                 f"{'wss' if is_sealed else 'ws'}://{headers.get(b'host', b'localhost').decode('latin-1')}{target}",
                 sock=connection, subprotocols=scope["subprotocols"] or None, compression=None, user_agent_header=None,
                 additional_headers=[(name.decode("latin-1"), value.decode("latin-1"))
-                                    for name, value in [*_passed(scope["headers"]), (PASSED_ON, b"1")]
+                                    for name, value in [*_passed(scope["headers"]), (PASSED_ON, _mark(attempt.term))]
                                     if name != b"host" and not name.startswith(_OF_HANDSHAKE)],
-                max_size=None, **tls)
+                max_size=None, close_timeout=GRACE_S, **tls)
         except (OSError, TimeoutError, WebSocketException):
-            raise NotLeader("the leader does not answer") from None
+            return
         async with there:
+            attempt.is_answered = True
             await send({"type": "websocket.accept", "subprotocol": there.subprotocol})
 
             async def forth() -> None:
@@ -209,7 +270,7 @@ class Relay:
                 for way in ways:
                     way.cancel()
                 await asyncio.gather(*ways, return_exceptions=True)
-        code = there.protocol.close_code or SERVICE_RESTART
+        code, attempt.is_whole = there.protocol.close_code or SERVICE_RESTART, True
         with suppress(RuntimeError):                         # the client has already left
             await send({"type": "websocket.close", "reason": there.protocol.close_reason or "",
                         "code": SERVICE_RESTART if code in (1005, 1006, 1015) else code})
@@ -228,14 +289,51 @@ def _near(scope: Scope) -> float | None:
         return 0.0
 
 
-async def _leader(member: Member) -> str:
-    """The leader's URL, which may be this node's. Raises NotLeader if there is no leader."""
-    deadline = time.monotonic() + ELECTION_S
-    while (url := member.leader_url) is None:
-        if time.monotonic() > deadline:
+@dataclass
+class _Attempt:
+    """One attempt to have a leader answer."""
+
+    url: str                                                 # of the leader, which may be this node
+    term: int
+    after: int | None                                        # see Member.witness()
+    is_sent: bool = False                                    # the leader may act on the request
+    is_answered: bool = False                                # the client has the beginning of an answer
+    is_whole: bool = False
+
+    async def trace(self, event: str, _info: object) -> None:
+        self.is_sent = self.is_sent or event.endswith("send_request_headers.started")
+
+
+async def _attempt(member: Member) -> _Attempt:
+    """Waits for an election. Raises NotLeader if there is no leader."""
+    while True:
+        term = member.node.raft.term
+        url, after = member.leader_url, member.witness()
+        if url is not None and term == member.node.raft.term:
+            return _Attempt(url, term, after)
+        if url is None and (member.node.raft.leader or not member.expects_leader):
             raise member.elsewhere()
         await asyncio.sleep(PAUSE_S)
-    return url
+
+
+async def _may_repeat(member: Member, attempt: _Attempt, scope: Scope) -> bool:
+    """Whether a request that was lost with its leader may be sent to the next one."""
+    if scope["method"] in ("GET", "HEAD") or REPEATABLE.fullmatch(scope["path"]):
+        return True
+    return (attempt.after is not None and scope["path"] != TRANSFER
+            and await asyncio.to_thread(member.has_ended_at, attempt.term, attempt.after))
+
+
+async def _end(scope: Scope, send: Send) -> None:
+    """End a WebSocket or an event stream so that its client comes again: the stream gets no event `complete`."""
+    with suppress(RuntimeError, OSError):                    # the client has already left
+        await send({"type": "websocket.close", "code": SERVICE_RESTART, "reason": "the leader has changed"}
+                   if scope["type"] == "websocket" else {"type": "http.response.body", "body": b""})
+
+
+def _mark(term: int) -> bytes:
+    """The value of the header PASSED_ON."""
+    return b"term %d" % term
 
 
 def _passed(headers: Iterable[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
@@ -276,4 +374,3 @@ class _Body:
         await self._is_whole.wait()
         while (await self._receive())["type"] != "http.disconnect":
             pass
-

@@ -2,7 +2,6 @@
 receipts."""
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from hashlib import blake2b
 from typing import TYPE_CHECKING
@@ -26,9 +25,6 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.client import Client
     from phantomdb.server.cluster.member import Member
     from phantomdb.server.node.server_state import ServerState
-
-ELECTION_S = 1.5                         # a command waits so long for a leader; then its driver looks for one
-PAUSE_S = 0.02
 
 
 class WireNode:
@@ -56,14 +52,8 @@ class WireNode:
                         replica == member.replica, term, len(raft.members.voters) // 2 + 1)
 
     def require(self, *, reads_anywhere: bool) -> None:
-        if (member := self._member) is None:
-            return
-        deadline = time.monotonic() + ELECTION_S
-        while not member.node.raft.leader:
-            if time.monotonic() > deadline:
-                raise member.elsewhere()
-            time.sleep(PAUSE_S)
-        member.require(reads_anywhere=reads_anywhere)
+        if self._server.home is not None:
+            self._server.home.require(reads_anywhere=reads_anywhere)
 
     def forward(self, request: Request, login: Request | None, running: Cancellation) -> bytes | None:
         member = self._member

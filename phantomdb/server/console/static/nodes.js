@@ -4,7 +4,7 @@ import {request} from "./api.js"
 import {announce, button, element} from "./dom.js"
 
 const LOOK_MS = 1000
-const COLUMNS = ["Node", "Address", "Role", "Answers", "Behind", ""]
+const COLUMNS = ["Node", "Address", "Role", "Answers", "Behind", "Data", ""]
 
 export const nodes = () => request("GET", "/cluster")
 
@@ -12,14 +12,26 @@ const behind = node => node.lag_s === null ? "?" : `${+node.lag_s} s`
 const answers = node => node.is_alive ? "yes"
     : node.silent_s === null ? "not yet" : `not for ${Math.round(node.silent_s)} s`
 
+const PROBLEMS = {
+    catching_up: "catching up", went_back: "went back; catching up", differs: "differs; being rebuilt",
+    disagrees: "differs; no majority",
+}
+const data = node => PROBLEMS[node.problem]
+    ?? (node.compared_s == null ? "not compared yet" : `equal ${Math.round(node.compared_s)} s ago`)
+
 /** What the table means, and whether it calls for action. */
 export function verdict({survives, nodes}) {
     const voters = nodes.filter(node => node.role !== "learner").length
     if (survives === null) {
         return ["No leader: the nodes that reach each other are not a majority, or are just electing one.", true]
     }
+    if (nodes.some(node => node.problem === "disagrees")) {
+        return ["The nodes have different data, and none has a majority: see phantomdb cluster verify.", true]
+    }
     if (survives > 0) return [`Survives the failure of ${survives} ${survives > 1 ? "nodes" : "node"}.`, false]
+    if (survives < 0) return ["Commits wait: too few voters take them.", true]
     if (voters < 3) return ["Survives no failure yet: that takes three nodes.", false]
+    if (nodes.every(node => node.is_alive)) return ["Survives no further failure until all have the data.", true]
     return ["Survives no further failure: start the nodes that do not answer, or replace them.", true]
 }
 
@@ -74,10 +86,13 @@ export class NodesPage {
         }
         cluster.nodes.forEach((node, index) => {
             const row = this.body.children[index]
-            row.classList.toggle("lost", !node.is_alive)
+            row.classList.toggle("lost", !node.is_alive || Boolean(node.problem))
             row.querySelector(".state").textContent = answers(node)
             row.querySelector(".lag").textContent = behind(node)
-            for (const choice of row.querySelectorAll("button")) choice.disabled = !node.is_alive || this.isBusy
+            row.querySelector(".compared").textContent = data(node)
+            for (const choice of row.querySelectorAll("button")) {
+                choice.disabled = !node.is_alive || node.problem === "differs" || this.isBusy
+            }
         })
     }
 
@@ -88,6 +103,7 @@ export class NodesPage {
             cell("Address", element("span", {class: "address"}, node.address ?? "?")),
             cell("Role", element("span", {}, element("span", {class: "role"}, node.role))),
             cell("Answers", element("span", {class: "state"})), cell("Behind", element("span", {class: "lag"})),
+            cell("Data", element("span", {class: "compared"})),
             element("td", {}, node.role === "voter" && button("Let it lead", () => this.#handOver(node.node),
                 {"aria-label": `Let node ${node.node} lead`})))
     }

@@ -1,0 +1,194 @@
+"""Nodes compare their data in the background, and one that differs is rebuilt.
+
+    leader      a slice of the rows as of one timestamp --> its digest on every node --> the next slice ...
+    a node      that is outvoted twice on one slice --> stops serving, and leading --> fetches the leader's tables
+
+Consensus makes the logs equal; this finds what a bug or the hardware did to the tables afterwards. A node that cannot
+read a slice differs, too. Where no digest has a majority nobody is stopped, since nobody knows who is right. Nodes of
+older versions are not asked.
+"""
+from __future__ import annotations
+
+import logging
+import time
+from collections import Counter
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core.errors import CorruptionError, FileMissing, InvalidArgument, NotLeader, PhantomError
+from phantomdb.server.cluster.digest import slice_digest
+from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.identity import Identity
+    from phantomdb.cluster.node import Node
+    from phantomdb.cluster.raft import Raft
+    from phantomdb.server.cluster.gossip import Gossip
+    from phantomdb.server.cluster.served import ServedDatabase
+    from phantomdb.server.cluster.status import Problem
+
+SLICE_BYTES = 2 << 20
+SHARE = 0.003                            # of a core that reading the slices may take
+PAUSE_S = 0.5                            # at least, between two slices
+PASS_PAUSE_S = 5.0                       # after the last slice
+WAIT_MS = 1000                           # for a node to have the commits up to a slice's timestamp
+log = logging.getLogger("phantomdb.server")
+
+Result = tuple[bytes, bytes]             # of slice_digest()
+DAMAGED: Result = b"", b""
+
+
+class Comparison:
+    """One thread calls turn(), `pause_s` after the previous one. The other nodes' questions come in any thread."""
+
+    def __init__(self, served: ServedDatabase, identity: Identity, node: Node, gossip: Gossip) -> None:
+        self._served, self._identity, self._node, self._gossip = served, identity, node, gossip
+        self.pause_s = PAUSE_S
+        self.compared_at: dict[int, float] = {}              # when each node last came through a whole pass
+        self.rebuilds = 0
+        self._position = b""                                 # followers know it too, so that a successor goes on there
+        self._equal: set[int] = set()                        # the nodes that have agreed on every slice of this pass
+        self._suspects: set[int] = set()                     # those that were outvoted on this slice once
+        self._undecided: set[int] = set()                    # those of a slice without a majority, until a clean pass
+        self._offered: dict[int, tuple[int, int]] = {}       # by node: the entry for which offer() last committed
+
+    def problems(self) -> dict[int, Problem]:
+        differing = self._differing()
+        problems: dict[int, Problem] = dict.fromkeys(self._undecided, "disagrees")
+        return problems | dict.fromkeys(differing, "differs")
+
+    def _differing(self) -> set[int]:
+        return self._gossip.conditions.differing() | ({self._identity.replica} if self._identity.differs else set())
+
+    def turn(self) -> None:
+        self.pause_s = PAUSE_S
+        if self._identity.differs:
+            self._rebuild()
+            return
+        self._node.thaw()                                    # the last turn may have overlapped with the replacement
+        if self._node.raft.leading:
+            self._compare()
+        else:
+            self._equal, self._suspects, self._undecided = set(), set(), set()
+
+    # ---------------------------------------------------------------- the leader
+
+    def _compare(self) -> None:
+        own, conditions, members = self._identity.replica, self._gossip.conditions, self._node.raft.members
+        others = {replica: self._gossip.others().get(replica, "") for replica in self._node.call(_answering)
+                  if conditions.is_current(replica) and replica not in self._differing()}
+        timestamp, start = self._served.database.timestamp, self._position
+        if not others or not timestamp:
+            return
+        began = time.thread_time()
+        results = {own: self._digest(timestamp, start, SLICE_BYTES)}
+        self.pause_s = max(PAUSE_S, (time.thread_time() - began) / SHARE)
+        for replica, address in others.items():
+            with suppress(PhantomError, OSError):            # it misses this pass
+                results[replica] = tuple(self._gossip.ask(address, "compare", timestamp, start, SLICE_BYTES))
+        usual, count = next(iter(Counter(one for one in results.values() if one != DAMAGED).most_common()), (None, 0))
+        odd = {replica for replica, result in results.items() if result != usual}
+        if odd and odd != self._suspects:                    # once more, at a later timestamp
+            self._suspects, self.pause_s = odd, PAUSE_S
+            return
+        self._suspects = set()
+        self._equal = ({*results} if not start else self._equal & {*results}) - odd
+        # One that cannot read its own files needs nobody to outvote it.
+        wrong = odd if 2 * count > len(members.all) else {
+            replica for replica in odd if usual is not None and results[replica] == DAMAGED}
+        if odd - wrong:
+            self._note_undecided({*results})
+        for replica in sorted(wrong, key=own.__eq__):
+            log.error("cluster", extra={"facts": {"node": replica, "is": "different from the others; it is rebuilt"}})
+            if replica == own:
+                self.condemn()
+                self._rebuild()
+            else:
+                self._gossip.ask(others[replica], "differs")
+                self._gossip.conditions.note_differs(replica)
+        self._position = b"" if usual is None else usual[1]
+        if not self._position and not self._identity.differs:
+            self._end_pass()
+
+    def _note_undecided(self, replicas: set[int]) -> None:
+        if not replicas <= self._undecided:
+            log.error("cluster", extra={"facts": {"nodes": sorted(replicas), "is": (
+                "of different data, and none has a majority; see phantomdb cluster verify")}})
+        self._undecided, self._equal = self._undecided | replicas, set()
+
+    def _end_pass(self) -> None:
+        if len(self._equal) > 1:
+            self.compared_at = self.compared_at | dict.fromkeys(self._equal, time.monotonic())
+            self._undecided = self._undecided - self._equal
+        self.pause_s = max(self.pause_s, PASS_PAUSE_S)
+
+    def offer(self, replica: int, term: int, last: int) -> None:
+        """Prepare a checkpoint that has the last entry of a node that differs. That node takes no entries meanwhile, so
+        the others must be a majority without it; of several, the lowest number goes first. Raises NotLeader or
+        InvalidArgument."""
+        if not self._node.raft.leading or self._identity.differs:
+            raise NotLeader
+        frozen = {replica, *(other for other in self._differing() if other < replica)}
+        if not self._node.raft.members.has_majority({self._identity.replica, *self._node.call(_answering)} - frozen):
+            raise InvalidArgument("the cluster cannot do without this node now")
+        if self._offered.get(replica) != (term, last):       # a checkpoint ends at a commit, and `last` may be a mark
+            KeySpace(self._served.database.store.engine, RECEIPTS_PREFIX).delete(b"\0")
+            self._offered[replica] = term, last
+        self._node.offer(term, last)
+
+    # ---------------------------------------------------------------- every node
+
+    def answer(self, timestamp: int, start: bytes, size: int) -> Result:
+        """The leader's question for a slice. Raises NotLeader if this node lags, and SnapshotTooOld."""
+        self._position = start
+        if not self._node.log.replica.wait(timestamp, WAIT_MS):
+            raise NotLeader("this node has not caught up with the cluster yet")
+        return self._digest(timestamp, start, min(size, 16 * SLICE_BYTES))
+
+    def _digest(self, timestamp: int, start: bytes, size: int) -> Result:
+        try:
+            return slice_digest(self._served.database, timestamp, start, size)
+        except (CorruptionError, FileMissing) as error:
+            log.error("cluster", extra={"facts": {"node": self._identity.replica, "cannot_read": error.path}})
+            return DAMAGED
+
+    def condemn(self) -> None:
+        """This node's data differs. It serves no client until its database was replaced, not even after a restart."""
+        log.error("cluster", extra={"facts": {"node": self._identity.replica, "is": (
+            "different from the others, and serves nobody until it has a copy of their data")}})
+        try:
+            self._gossip.set_differs(True)
+        finally:
+            self._node.log.store.term.end()                  # clients that are connected leave, too
+
+    def _rebuild(self) -> None:
+        """Each turn asks the leader again, since it may change, or come to need this node's acknowledgements."""
+        raft, others, differing = self._node.raft, self._gossip.others(), self._differing()
+        leader = raft.leader
+        if leader in others and leader not in differing and self._gossip.conditions.is_current(leader):
+            try:
+                self._gossip.ask(others[leader], "offer", self._identity.replica, *self._node.freeze())
+            except (PhantomError, OSError):
+                self._node.thaw()
+                self.pause_s = PASS_PAUSE_S
+            else:
+                self._node.replace_from(leader)
+            return
+        self._node.thaw()
+        fit = [one for one in self._node.call(_answering) if one in raft.members.voters and one not in differing]
+        if fit:                                              # it leads
+            self._node.call(lambda raft, now: raft.transfer(max(fit, key=self._gossip.conditions.is_current), now))
+
+    def replaced(self) -> None:
+        """Another node's tables have replaced this node's."""
+        if self._identity.differs:
+            self.rebuilds += 1
+            self._gossip.set_differs(False)
+
+
+def _answering(raft: Raft, now: float) -> list[int]:
+    """The nodes that take this leader's entries."""
+    peers = raft.leading.peers if raft.leading else {}
+    return [replica for replica, peer in peers.items()
+            if peer.streaming and now - peer.answered <= raft.settings.election_max_s]
