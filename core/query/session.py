@@ -319,7 +319,7 @@ class Session(SessionState):
                 self.is_enclosed = False
             if self._is_behind_lock and repeats < MAX_REPEATS:
                 repeats += 1
-            elif transaction.settle(timeout_s=self.lock_timeout_s):
+            elif not self.may_write or transaction.settle(timeout_s=self.lock_timeout_s):    # a reader locks nothing
                 return result
             transaction.core.rollback_to(mark)
             self._set_catalog(rows, self._renewed(rows, catalog))

@@ -18,7 +18,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from phantomdb.core import errors
-from phantomdb.core._ext.storage.files import CREATE, READ, WRITE, BridgedFileSystem, File, FileSystem, PosixFileSystem
+from phantomdb.core._ext.storage.files import (
+    CREATE, READ, WRITE, BridgedFileSystem, File, FileSystem, PosixFileSystem, maps_files_on,
+)
 from phantomdb.core.filesystems import MemoryFileSystem
 
 Place = tuple[FileSystem, str]       # a file system and an empty folder in it
@@ -378,3 +380,9 @@ def test_parallel_writers(place: Place) -> None:
         for thread in threads:
             thread.join()
         assert file.pread(20000, 0) == b"".join(bytes([number]) * 100 for number in range(4)) * 50
+
+
+def test_the_log_is_not_mapped_where_a_full_disk_would_mean_sigbus() -> None:
+    btrfs, zfs, ext4, xfs, tmpfs = 0x9123683E, 0x2FC12FC1, 0xEF53, 0x58465342, 0x01021994
+    assert [maps_files_on(each) for each in (btrfs, zfs, ext4, xfs, tmpfs)] == [
+        False, False, True, True, True]

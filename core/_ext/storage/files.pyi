@@ -11,6 +11,7 @@ CREATE: Final[int]
 WRITE: Final[int]
 """Open an existing file for reading and writing."""
 
+def maps_files_on(file_system: int) -> bool: ...
 def forbid_disk_reads(is_forbidden: bool) -> None:
     """Sets whether this thread must never wait for the disk. If so, an operation that has to read a file fails with a
     RuntimeError, and another thread must repeat it."""

@@ -11,7 +11,7 @@ cimport cython
 from cpython.buffer cimport PyBUF_SIMPLE, PyBuffer_Release, PyObject_GetBuffer
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.errno cimport EINTR, errno
-from libc.stdint cimport int64_t, uint64_t
+from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stdlib cimport calloc, free
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
@@ -52,6 +52,10 @@ cdef extern from "sys/stat.h" nogil:
     cdef struct stat_result "stat":
         off_t st_size
     int c_fstat "fstat"(int descriptor, stat_result *out) noexcept
+cdef extern from "sys/vfs.h" nogil:
+    cdef struct statfs_result "statfs":
+        long f_type
+    int c_fstatfs "fstatfs"(int descriptor, statfs_result *out) noexcept
 cdef extern from "sys/mman.h" nogil:
     void *c_mmap "mmap"(void *address, size_t size, int protection, int flags, int descriptor, off_t offset) noexcept
     int c_munmap "munmap"(void *address, size_t size) noexcept
@@ -282,7 +286,19 @@ cdef int file_allocate(FileHandle *file, uint64_t size) noexcept nogil:
     return _leave(file, result, "cannot reserve space")
 
 
+# btrfs, ZFS, bcachefs and NILFS take new space for each write, even to reserved blocks. When there is none, a write
+# through a mapping ends the process with SIGBUS, while pwrite returns an error.
+cdef bint _copies_on_write(uint32_t file_system) noexcept nogil:
+    return file_system in (<uint32_t> 0x9123683E, <uint32_t> 0x2FC12FC1, <uint32_t> 0xCA451A4E, <uint32_t> 0x3434)
+
+
+def maps_files_on(uint32_t file_system):
+    """Whether files are written through mappings on a file system of this type, as statfs numbers it."""
+    return not _copies_on_write(file_system)
+
+
 cdef int file_map(FileHandle *file, size_t size) noexcept nogil:
+    cdef statfs_result about
     cdef void *address
     cdef int status
     if file.target != NULL:
@@ -292,6 +308,8 @@ cdef int file_map(FileHandle *file, size_t size) noexcept nogil:
         return status
     if _enter(file) < 0:
         return CLOSED
+    if c_fstatfs(file.descriptor, &about) != 0 or _copies_on_write(<uint32_t> about.f_type):
+        return _leave(file, 0, NULL)
     address = c_mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, file.descriptor, 0)
     if address == MAP_FAILED:
         return _leave(file, errno, "cannot map")
