@@ -77,6 +77,14 @@ def test_lock_has_a_version_for_everything() -> None:
         assert all(map(requirement.specifier.contains, versions)), f"make lock: {requirement}, not {versions}"
 
 
+@pytest.mark.parametrize("name", ["duckdb", "uvicorn"])
+def test_no_untested_release_of_a_package_whose_private_parts_we_use(name: str) -> None:
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
+    allowed, = [one.specifier for one in map(Requirement, project["dependencies"]) if one.name == name]
+    (major, minor), = re.findall(rf"^{name}==(\d+)\.(\d+)", LOCK.read_text("utf-8"), re.MULTILINE)
+    assert f"{major}.{int(minor) + 1}" not in allowed
+
+
 @pytest.fixture(scope="module")
 def sdist(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("sdist")
