@@ -49,11 +49,18 @@ class Cancellation:
 
     def reason(self) -> BaseException | None:
         """The error with which the statement must stop; None: it may continue."""
-        if self.is_cancelled:
-            return unless_exiting(StatementCancelled())
-        if self.deadline is not None and time.monotonic() >= self.deadline:
+        if self._is_late():
             return StatementTimeout()
-        return None
+        return unless_exiting(StatementCancelled()) if self.is_cancelled else None
+
+    def _is_late(self) -> bool:
+        return (self.deadline is not None and time.monotonic() >= self.deadline) or (
+            self.is_cancelled and self._within is not None and self._within._is_late())
+
+    def expire(self) -> None:
+        """From any thread: the statement ends with StatementTimeout."""
+        self.deadline = time.monotonic()
+        self.cancel()
 
     def check(self) -> None:
         """StatementCancelled, StatementTimeout."""

@@ -132,7 +132,7 @@ class Client:
                     self._begin(caller, cancellation, kind, may_hold_locks)
             return work()
         except BaseException as error:
-            if self._is_late and _is_cancellation(error):
+            if self._is_late and isinstance(error, StatementCancelled):
                 status = StatementTimeout.code
                 raise StatementTimeout(f"the request took longer than {self._limit_s(kind):g} s") from None
             status = described(error)["code"]
@@ -156,7 +156,7 @@ class Client:
             def expire() -> None:
                 if self._turn is turn:
                     self._is_late = True
-                    cancellation.cancel()
+                    cancellation.expire()
 
             self._stop_timer = self._admission.watchdog.after(limit_s, expire)
 
@@ -226,7 +226,3 @@ class Client:
         log.log(level, event, extra={"facts": {
             "protocol": self.protocol, **facts, "client": self.origin.address,
             "caller": None if self.caller is None else self.caller.name}})
-
-
-def _is_cancellation(error: BaseException) -> bool:
-    return isinstance(error, StatementCancelled) and not isinstance(error, StatementTimeout)

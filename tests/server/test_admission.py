@@ -1,0 +1,301 @@
+"""Every protocol passes the same admission: keys, roles, limits, time-outs, log and counters."""
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from protocols import CLIENTS, CLOSED, Client, Http, Lines, Mongo, Node, Server, WebSocket, code_of
+from waiting import PATIENCE_S, until
+
+from phantomdb.server import keys
+from phantomdb.server.admission.turns import Turn
+
+Serve = Callable[..., Server]
+each_protocol = pytest.mark.parametrize("kind", CLIENTS, ids=lambda kind: kind.protocol)
+with_transactions = pytest.mark.parametrize("kind", [kind for kind in CLIENTS if kind.has_transactions],
+                                            ids=lambda kind: kind.protocol)
+
+
+def refusal_of(kind: type[Client], code: str) -> str:
+    """The server cannot write an error in a plug-in's protocol, so it closes the connection."""
+    return CLOSED if kind is Lines else code
+
+
+def occupy(server: Server, *, is_reader: bool = False) -> list[Turn]:
+    """Takes all turns that such callers can get."""
+    turns = []
+    for all_of in server.admission.all_turns:
+        while len(turns) < 100 and (turn := Turn(all_of, is_reader, False)).try_start():
+            turns.append(turn)
+    return turns
+
+
+def count(server: Server, table: str = "item") -> int:
+    return int(server.db.sql(f"SELECT count(*) FROM {table}").scalar())
+
+
+# -------------------------------------------------------------------- keys and roles
+
+@each_protocol
+def test_keys_and_roles(serve: Serve, kind: type[Client]) -> None:
+    server = serve()
+    for wrong in ("", "nonsense", server.keys["writer"][:-4] + "AAAA"):
+        assert code_of(server.client, kind, "", wrong) == "unauthorized"
+    reader = server.client(kind, "reader")
+    reader.read()
+    assert code_of(reader.insert) != "ok" and count(server) == 1
+    server.client(kind).insert()
+    assert count(server) == 2
+
+
+@each_protocol
+def test_a_removed_key_ends_its_statement(serve: Serve, kind: type[Client], pool: ThreadPoolExecutor) -> None:
+    server = serve()
+    running = pool.submit(code_of, server.client(kind).insert, "slow")
+    until(lambda: server.figure("requests_running"))
+    keys.remove(server.folder, "writer")
+    assert running.result(PATIENCE_S) != "ok"
+    until(lambda: not server.figure("requests_running"))
+    assert count(server, "slow") == 0
+    server.client(kind, "admin").insert()
+
+
+@each_protocol
+def test_a_removed_key_ends_a_request_that_waits_for_its_turn(serve: Serve, kind: type[Client],
+                                                              pool: ThreadPoolExecutor) -> None:
+    server = serve(threads=1)
+    client = server.client(kind)
+    until(lambda: not server.figure("requests_running"))
+    occupy(server)
+    waiting = pool.submit(code_of, client.insert)
+    until(lambda: server.figure("requests_waiting"))
+    keys.remove(server.folder, "writer")
+    assert waiting.result(PATIENCE_S) != "ok"
+    until(lambda: not server.figure("requests_waiting"))
+
+
+@with_transactions
+def test_a_removed_key_ends_its_idle_transaction(serve: Serve, kind: type[Client]) -> None:
+    server = serve()
+    client = server.client(kind)
+    client.begin()
+    client.insert("locked")
+    assert server.db.sql("SELECT pg_try_advisory_xact_lock(1)").scalar() is False
+    keys.remove(server.folder, "writer")
+    until(lambda: server.db.sql("SELECT pg_try_advisory_xact_lock(1)").scalar())
+    until(lambda: not server.figure("transactions_open"))
+    assert code_of(client.commit) != "ok" and count(server, "locked") == 0
+
+
+@each_protocol
+@pytest.mark.parametrize("how", ["removed", "deleted", "unreadable"])
+def test_without_its_keys_a_server_opens_to_nobody(serve: Serve, kind: type[Client], how: str) -> None:
+    server = serve()
+    client, file = server.client(kind), server.folder / keys.FILE_NAME
+    saved = file.read_bytes()
+    for name in server.keys:
+        keys.remove(server.folder, name)
+    if how != "removed":
+        file.unlink()
+    if how == "unreadable":
+        file.mkdir()                                         # not even root can read that
+    assert code_of(client.read) != "ok"
+    for key in ("", server.keys["reader"]):
+        assert code_of(server.client, kind, "", key) != "ok"
+    if how == "unreadable":
+        file.rmdir()
+    file.write_bytes(saved)
+    server.client(kind).read()
+
+
+# -------------------------------------------------------------------- limits
+
+@each_protocol
+def test_threads_and_queue(serve: Serve, kind: type[Client], pool: ThreadPoolExecutor) -> None:
+    server = serve(threads=1, queue=1)
+    first, second = server.client(kind), server.client(kind)
+    until(lambda: not server.figure("requests_running"))
+    turn, = occupy(server)
+    waiting = pool.submit(code_of, first.insert)
+    until(lambda: server.figure("requests_waiting") == 1)
+    assert code_of(second.insert) == refusal_of(kind, "overloaded")
+    assert not waiting.done()
+    turn.end()
+    assert waiting.result(PATIENCE_S) == "ok" and count(server) == 2
+
+
+@each_protocol
+def test_time_limit(serve: Serve, kind: type[Client]) -> None:
+    server = serve(request_timeout_s=0.3)
+    client = server.client(kind)
+    assert code_of(client.insert, "slow") == "statement_timeout"
+    until(lambda: not server.figure("requests_running"))
+    assert count(server, "slow") == 0
+
+
+@each_protocol
+def test_connections(serve: Serve, kind: type[Client]) -> None:
+    server = serve(connections_max=4)
+    clients = []
+    with pytest.raises(Exception, match=r"overloaded|503"):
+        for _ in range(5):
+            clients.append(server.client(kind))
+    assert len(clients) >= 3
+    clients.pop().close()
+    clients.pop().close()
+    until(lambda: code_of(server.client, Http if kind is WebSocket else kind) == "ok")
+
+
+@each_protocol
+def test_size_of_a_message(serve: Serve, kind: type[Client]) -> None:
+    server = serve(body_bytes_max=2000)
+    for size in (2000, 300_000):
+        client = server.client(kind)
+        client.insert("item", "x" * 1500)
+        code = code_of(client.insert, "item", "x" * size)
+        assert code in ("too_large", "limit_exceeded") or (code == CLOSED and kind in (Lines, WebSocket))
+    assert count(server) == 3
+
+
+@with_transactions
+def test_transactions(serve: Serve, kind: type[Client]) -> None:
+    server = serve(transactions_max=2)
+    first, second, third = (server.client(kind) for _ in range(3))
+    first.begin()
+    second.begin()
+    assert code_of(third.begin) == refusal_of(kind, "overloaded")
+    until(lambda: server.figure("transactions_open") == 2)
+    server.client(kind).insert()
+    first.commit()
+    server.client(kind).begin()
+
+
+def test_the_protocols_share_a_limit(serve: Serve) -> None:
+    server = serve(transactions_max=2)
+    server.client(Node).begin()
+    server.client(Mongo).begin()
+    assert code_of(server.client(Http).begin) == "overloaded"
+
+
+@pytest.mark.parametrize("kind", [Node, Mongo], ids=lambda kind: kind.protocol)
+def test_by_default_a_program_has_none_of_the_limits_of_http(serve: Serve, kind: type[Client],
+                                                             pool: ThreadPoolExecutor) -> None:
+    server = serve()
+    limits = server.admission.programs
+    assert (limits.queue, limits.request_timeout_s, limits.message_bytes) == (None, None, None)
+    clients = [server.client(kind) for _ in range(210)]
+    for client in clients[:20]:
+        pool.submit(code_of, client.insert, "slow")
+    until(lambda: server.figure("requests_running") == 20)
+    for client in clients[20:]:
+        client.begin()
+    for client in clients[:20]:
+        client.socket.shutdown(2)
+    server.client(Http).insert()
+
+
+# -------------------------------------------------------------------- nobody holds up the others
+
+@each_protocol
+@pytest.mark.parametrize("holding", [Http, Node], ids=lambda kind: kind.protocol)
+def test_waiters_for_a_lock_leave_its_holder_a_turn(serve: Serve, kind: type[Client], holding: type[Client],
+                                                    pool: ThreadPoolExecutor) -> None:
+    server = serve(threads=1, results_max=2)
+    holder, clients = server.client(holding), [server.client(kind) for _ in range(5)]
+    holder.begin()
+    holder.insert("locked")
+    waiters = [pool.submit(code_of, client.insert, "locked") for client in clients]
+    until(lambda: server.figure("requests_blocked") == 5)
+    holder.read()
+    holder.commit()
+    assert [waiter.result(PATIENCE_S) for waiter in waiters] == ["ok"] * 5
+
+
+@pytest.mark.parametrize("kind", [Http, Node, Lines], ids=lambda kind: kind.protocol)
+def test_a_full_queue_does_not_refuse_a_transaction(serve: Serve, kind: type[Client], pool: ThreadPoolExecutor) -> None:
+    server = serve(threads=1, queue=0)
+    client = server.client(kind)
+    client.begin()
+    until(lambda: not server.figure("requests_running"))
+    turn, = occupy(server)
+    waiting = pool.submit(code_of, client.insert)
+    until(lambda: server.figure("requests_waiting"))
+    turn.end()
+    assert waiting.result(PATIENCE_S) == "ok"
+
+
+@each_protocol
+@pytest.mark.parametrize("options", [{}, {"threads": 1, "queue": 1}], ids=["default", "given"])
+def test_readers_take_neither_all_turns_nor_the_queue(serve: Serve, kind: type[Client], options: dict[str, int],
+                                                      pool: ThreadPoolExecutor) -> None:
+    server = serve(**options)
+    reader = server.client(kind, "reader")
+    until(lambda: not server.figure("requests_running"))
+    turns = occupy(server, is_reader=True)
+    waiting = pool.submit(code_of, reader.read)
+    until(lambda: server.figure("requests_waiting"))
+    server.client(kind).insert()
+    assert not waiting.done()
+    for turn in turns:
+        turn.end()
+    assert waiting.result(PATIENCE_S) == "ok"
+
+
+@with_transactions
+def test_readers_do_not_take_all_transactions(serve: Serve, kind: type[Client]) -> None:
+    server = serve(transactions_max=4)
+    assert [code_of(server.client(kind, "reader").begin) == "ok" for _ in range(4)] == [True, True, True, False]
+    writer = server.client(kind)
+    writer.begin()
+    writer.insert()
+    writer.commit()
+
+
+@each_protocol
+def test_readers_do_not_take_all_connections(serve: Serve, kind: type[Client]) -> None:
+    server = serve(connections_max=8)
+    for _ in range(7):
+        code_of(server.client, kind, "reader")
+    server.client(kind).insert()
+
+
+# -------------------------------------------------------------------- log and counters
+
+@each_protocol
+def test_log_and_metrics(serve: Serve, kind: type[Client], caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level(logging.INFO, "phantomdb.server")
+    server = serve()
+    labels = {"method": "POST"} if kind is Http else {"protocol": kind.protocol}
+    client = server.client(kind, "reader")
+    before = server.figure("requests_total", **labels)
+    for _ in range(3):
+        client.read()
+    assert code_of(client.insert, "item", "a secret") != "ok"
+    until(lambda: server.figure("requests_total", **labels) == before + 4)
+    assert server.figure("request_seconds_count", **({"route": "/sql"} if kind is Http else labels)) >= 4
+    lines = [vars(record)["facts"] for record in caplog.records if hasattr(record, "facts")]
+    own = [line for line in lines if line.get("protocol", "http") == kind.protocol and line["caller"] == "reader"]
+    assert own and all(line["client"] == "127.0.0.1" for line in own)
+    assert kind is Lines or any(line["status"] not in ("ok", 200) for line in own)
+    assert "a secret" not in str(lines) and server.keys["reader"] not in str(lines)
+
+
+def test_quick_calls_are_counted(serve: Serve) -> None:
+    server = serve()
+    client = server.client(Node)
+    for _ in range(5):
+        client.call("kv", "get", b"key")
+    assert server.figure("requests_total", protocol="phantomdb", route="quick") == 5
+    client.call("kv", "get", b"key")
+    client.close()
+    until(lambda: not server.figure("clients_connected"))
+    assert server.figure("requests_total", protocol="phantomdb", route="quick") == 6
+
+
+def test_names_that_clients_invent_are_not_in_the_metrics(serve: Serve) -> None:
+    server = serve()
+    assert code_of(server.client(Node).call, "invented") == "invalid_argument"
+    assert code_of(lambda: server.client(Mongo).command(invented=1)) != "ok"
+    assert server.figure("requests_total", route="other") == 2

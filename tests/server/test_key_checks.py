@@ -1,0 +1,45 @@
+"""Checking a key is slow on purpose. Neither many clients nor guesses make others wait for long."""
+from __future__ import annotations
+
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from waiting import until
+
+from phantomdb.core.roles import Role
+from phantomdb.protocol.errors import Overloaded, Unauthorized
+from phantomdb.server import keys
+from phantomdb.server.admission import authentication
+from phantomdb.server.admission.authentication import Authenticator
+
+
+def test_a_key_is_checked_once(tmp_path: Path, pool: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch) -> None:
+    key, checked, check = keys.add(tmp_path, "ada", Role.READER), [], keys.KeyRing.check
+    ring = keys.KeyRing(tmp_path / keys.FILE_NAME)
+    monkeypatch.setattr(ring, "check", lambda *arguments: checked.append(1) or check(*arguments))
+    callers = Authenticator(ring)
+    assert {caller.name for caller in pool.map(callers.by_key, [key] * 50)} == {"ada"}
+    with pytest.raises(Unauthorized):
+        callers.by_key(key[:-4] + "AAAA")
+    assert len(checked) == 1
+
+
+def test_guesses_at_one_key_do_not_turn_another_away(tmp_path: Path, pool: ThreadPoolExecutor,
+                                                     monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(authentication, "CHECKS_MAX", 3)
+    wrong, other = keys.add(tmp_path, "ada", Role.READER)[:-4] + "AAAA", keys.add(tmp_path, "bob", Role.WRITER)
+    ring, goes_on = keys.KeyRing(tmp_path / keys.FILE_NAME), threading.Event()
+    monkeypatch.setattr(ring, "check", lambda text, _: goes_on.wait() and text == other)
+    callers = Authenticator(ring)
+    try:
+        guesses = [pool.submit(callers.by_key, wrong) for _ in range(3)]
+        until(lambda: callers._attempts.total() == 3)
+        with pytest.raises(Overloaded):
+            callers.by_key(wrong)
+        right = pool.submit(callers.by_key, other)
+        until(lambda: callers._attempts.total() == 4)
+    finally:
+        goes_on.set()
+    assert right.result().name == "bob" and all(isinstance(guess.exception(), Unauthorized) for guess in guesses)
