@@ -7,7 +7,8 @@ a setting, a temporary table. Then they take turns on it.
 Thousands of tasks must not mean thousands of sockets, so
 
 - only BUSY_MAX tasks have a call or a transaction at a time, and others queue. If the queue stands still, those at work
-  may be waiting for one in the queue: then more are let in;
+  may be waiting for one in the queue: then more are let in, and ever more slowly if it is the server that they wait
+  for, since a crowd at one lock only makes it slower;
 - beyond SESSIONS_MAX, a task takes over the session that has rested longest, of those that hold nothing.
 """
 from __future__ import annotations
@@ -22,7 +23,7 @@ from functools import partial
 from typing import Any
 
 from phantomdb.client.awaited.driver import ASYNCIO, wake
-from phantomdb.client.connection import Connection
+from phantomdb.client.connection import CALLING, Connection
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Operation, Source
 from phantomdb.client.transactions import Transaction
@@ -56,7 +57,9 @@ class _Sessions:
         self._resting: dict[_Owner, None] = {}               # their sessions hold nothing; the oldest first
         self._busy = 0
         self._queue: deque[asyncio.Future[bool]] = deque()
-        self._has_moved = self._is_watched = False           # the queue
+        self._working: set[Connection] = set()               # of the busy ones
+        self._moved_s = 0.0                                  # when the queue last moved, by the loop's clock
+        self._is_watched = False
 
     def owner(self) -> _Owner:
         """Of the running task."""
@@ -93,6 +96,7 @@ class _Sessions:
                 owner.connection = connection
         is_own = connection is owner.connection
         owner.calls += is_own
+        self._working.add(connection)
         try:
             return await ASYNCIO.in_turn(connection.turn, operation, connection, *arguments, **named)
         finally:
@@ -101,6 +105,7 @@ class _Sessions:
                 self._keep(owner, connection)
             elif not owner.calls:
                 self._rest(owner, connection)
+            self._working.discard(connection)
             self._leave()
 
     def _rest(self, owner: _Owner, connection: Connection) -> None:
@@ -127,10 +132,12 @@ class _Sessions:
         owner = self.owner()
         connection = await self._take(owner)
         owner.transactions += 1
+        self._working.add(connection)
         return Transaction(connection, partial(self._release, owner))
 
     def _release(self, owner: _Owner, connection: Connection) -> None:
         owner.transactions -= 1
+        self._working.discard(connection)
         self._pool.give_back(connection)
         if not self.loop.is_closed():                        # a finalizer may call this
             self._leave()
@@ -175,7 +182,7 @@ class _Sessions:
     async def _wait_in_queue(self) -> None:
         self._queue.append(future := self.loop.create_future())
         if not self._is_watched:
-            self._is_watched = True
+            self._is_watched, self._moved_s = True, self.loop.time()
             self.loop.call_later(STALL_S, self._watch)
         try:
             await future
@@ -186,20 +193,22 @@ class _Sessions:
 
     def _leave(self) -> None:
         self._busy -= 1
-        self._has_moved |= self._let_in(BUSY_MAX - self._busy)
+        if self._queue:
+            self._let_in(BUSY_MAX - self._busy)
 
-    def _let_in(self, count: int) -> bool:
-        before = self._busy
-        while self._queue and self._busy < before + count:
+    def _let_in(self, count: int) -> None:
+        self._moved_s, most = self.loop.time(), self._busy + count
+        while self._queue and self._busy < most:
             if not (future := self._queue.popleft()).done():
                 self._busy += 1
                 wake(future)
-        return self._busy > before
 
     def _watch(self) -> None:
-        if not self._has_moved:                              # half of the process's files are left to the program
-            self._let_in(LET_IN if self._busy + LET_IN <= resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2 else 1)
-        self._has_moved, self._is_watched = False, bool(self._queue)
+        at_server = self._busy - sum(connection.state is not CALLING for connection in self._working)
+        if self.loop.time() - self._moved_s >= STALL_S * max(1, at_server / LET_IN) ** 2:
+            has_room = self._busy + LET_IN <= resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2
+            self._let_in(LET_IN if has_room else 1)          # half of the process's files are left to the program
+        self._is_watched = bool(self._queue)
         if self._is_watched:
             self.loop.call_later(STALL_S, self._watch)
 
