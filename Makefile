@@ -152,6 +152,7 @@ bench: $(VENV)/.bench
 	@cd asv_bench && ../$(BIN)/asv machine --yes >/dev/null && ../$(BIN)/asv run --quick --python=same --show-stderr
 	@echo "== everyday statements beside SQLite"
 	@$(BIN)/python asv_bench/everyday.py
+	@$(BIN)/python asv_bench/applications.py
 	@echo "== beside its peers"
 ifneq ($(PEERS),)
 	@$(BIN)/python $(PEERS) $(BENCH_ARGS)

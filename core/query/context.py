@@ -122,6 +122,7 @@ class StatementContext:
 
 
 _current: ContextVar[StatementContext | None] = ContextVar("statement", default=None)
+enter, leave = _current.set, _current.reset      # `use` in two calls, for the shortest statements
 
 
 def current() -> StatementContext:

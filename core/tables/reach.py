@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.catalog.objects import Action
-from phantomdb.core.query.planning.facts import CONTEXT, facts
+from phantomdb.core.query.plan import Expression
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.write_rules import Operation
@@ -14,12 +14,14 @@ if TYPE_CHECKING:
 
 class Reach(NamedTuple):
     fences: frozenset[int]           # the tables whose definitions it relies on
-    needs_session: bool              # for triggers, rows that expire, or functions that are not immutable
+    has_triggers: bool
+    expires: bool                    # it meets a table whose rows expire
+    expressions: tuple[Expression, ...]          # of defaults, generated columns, checks, indexes and WHEN
 
 
 def reach_of(operations: Iterable[tuple[Operation, Iterable[int]]]) -> Reach:
     """`operations`: each with the positions of the columns that may get their defaults."""
-    fences, needs_session = set[int](), False
+    fences, expressions, has_triggers, expires = set[int](), list[Expression](), False, False
     waiting = [(operation, tuple(defaulted)) for operation, defaulted in operations]
     seen = set[tuple[int, str, tuple[int, ...], tuple[int, ...]]]()
     while waiting:
@@ -30,11 +32,11 @@ def reach_of(operations: Iterable[tuple[Operation, Iterable[int]]]) -> Reach:
         fences.update([operation.rules.number], (key.parent.table.id for key in operation.parents))
         layouts = [operation.rules.layout, *(key.parent for key in operation.parents),
                    *(key.child for key in operation.children)]
-        needs_session |= bool(operation.before or operation.after_row or operation.after_statement) or any(
-            layout.expiry is not None for layout in layouts) or any(
-            item is not None and facts(item.bound).traits & CONTEXT for item in _expressions(operation, defaulted))
+        has_triggers |= bool(operation.before or operation.after_row or operation.after_statement)
+        expires |= any(layout.expiry is not None for layout in layouts)
+        expressions += [item.bound for item in _expressions(operation, defaulted) if item is not None]
         waiting += _actions(operation)
-    return Reach(frozenset(fences), needs_session)
+    return Reach(frozenset(fences), has_triggers, expires, tuple(expressions))
 
 
 def _expressions(operation: Operation, defaulted: Iterable[int]) -> Iterator[StoredExpression | None]:
@@ -42,6 +44,8 @@ def _expressions(operation: Operation, defaulted: Iterable[int]) -> Iterator[Sto
     yield from (table.columns[position].default for position in defaulted)
     yield from (table.columns[position].generated for position, _ in operation.generated)
     yield from (check.condition for check in table.checks if check.name in checked)
+    for trigger in (*operation.before, *operation.after_row, *(trigger for trigger, _ in operation.after_statement)):
+        yield from (trigger.trigger.condition, *(step.value for step in trigger.trigger.steps))
     for rule in operation.indexes:
         yield from (rule.layout.index.predicate, *(part.expression for part in rule.layout.index.columns))
 

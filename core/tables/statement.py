@@ -75,8 +75,8 @@ def finish(writer: RowWriter) -> None:
     assert unfinished is not None
     gone: dict[Reference, list[Departure]] = {}
     while unfinished.waiting or unfinished.departures:
-        for rules, *item in _taken(unfinished.waiting):
-            _writer(writer, rules).write_waiting(*item)
+        for rules, index, key, value, row_key, record in _taken(unfinished.waiting):
+            _writer(writer, rules).write_waiting(index, key, value, row_key, record)
         _act_on_children(writer, _taken(unfinished.departures), gone)
     for reference, departures in gone.items():
         if reference.is_deferrable and rows is not None:
@@ -87,15 +87,14 @@ def finish(writer: RowWriter) -> None:
             if not (reference.is_deferrable and rows is not None and rows.pending.defer(
                     Orphan(reference.child.table.id, reference.key.name, row_key))):
                 reference.verify_orphan(core, rows, row_key)
-    if rows is not None:
-        for triggers, new, old in _taken(unfinished.changes):
-            for trigger in triggers:
-                trigger.fire(rows.routines, new, old)
-        if unfinished.operations:
-            once = {item: None for operation in unfinished.operations for item in operation.after_statement}
-            unfinished.operations.clear()
-            for trigger, event in once:
-                trigger.fire_once(rows.routines, event)
+    for triggers, new, old in _taken(unfinished.changes):
+        for trigger in triggers:
+            trigger.fire(writer.routines, new, old)
+    if unfinished.operations:
+        once = {item: None for operation in unfinished.operations for item in operation.after_statement}
+        unfinished.operations.clear()
+        for trigger, event in once:
+            trigger.fire_once(writer.routines, event)
 
 
 def _taken(items: list[T]) -> list[T]:
@@ -109,7 +108,9 @@ def _writer(first: RowWriter, rules: TableRules) -> RowWriter:
     """A writer for another table in the same statement."""
     if first.rows is not None and rules is not first.rules:
         first.rows.fence_all([rules.number, *(key.target for key in rules.table.foreign_keys)], writes=True)
-    return RowWriter(rules, first.core, first.rows, first.numbers, first.unfinished)
+    writer = RowWriter(rules, first.core, first.rows, first.numbers, first.unfinished)
+    writer.routines = first.routines
+    return writer
 
 
 # -------------------------------------------------------------------- actions of foreign keys

@@ -36,6 +36,7 @@ from phantomdb.frontends.sql.plan_cache import BoundStatement
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Function, Table, Trigger
     from phantomdb.core.query.builder import Builder
+    from phantomdb.core.query.fast.attempts import Attempt
     from phantomdb.core.query.live import LiveQuery
     from phantomdb.core.query.session import Session
     from phantomdb.core.values import Type
@@ -200,9 +201,10 @@ class SqlSession(BaseSqlSession):
         """The value or the rows of a user's function, for core/query/session_routines.py."""
         return _routines().call(self, function, arguments, columns)
 
-    def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Any:
-        """The row that a trigger's function returns, for the same."""
-        return _routines().fire(self, table, trigger, operation, new, old)
+    def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None,
+             attempt: Attempt | None = None) -> Any:
+        """The row that a trigger's function returns, for the same and for core/query/fast/attempts.py."""
+        return _routines().fire(self, table, trigger, operation, new, old, attempt)
 
     def call_procedure(self, procedure: Function, arguments: Sequence[Any]) -> Sequence[Any]:
         outputs: Sequence[Any] = _routines().call_procedure(self, procedure, arguments)

@@ -8,11 +8,13 @@ from typing import Any
 import pytest
 
 import phantomdb
+from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.errors import (
     CardinalityViolation, CheckViolation, ForeignKeyViolation, NotNullViolation, NumericValueOutOfRange, QueryError,
     TriggeredDataChange, UniqueViolation,
 )
+from phantomdb.core.query.session import Session
 from phantomdb.core.tables.agreement import check_tables
 from phantomdb.core.values import Interval
 from phantomdb.frontends.sql.frontend import SqlSession
@@ -180,3 +182,63 @@ def test_estimates_count_the_rows_of_their_own_transaction(sql: SqlSession) -> N
     shown = "".join([line for line, in rows(sql, f"EXPLAIN {text}")])
     assert "t_at_idx" in shown and "Sort" not in shown
     sql.execute("ROLLBACK")
+
+
+TRIGGER_BODIES = {
+    "NEW.at := now(); NEW.who := current_user": True, "INSERT INTO log (note) VALUES (NEW.n || TG_OP)": True,
+    "IF NEW.n > OLD.n THEN UPDATE total SET n = n + NEW.n - OLD.n WHERE id = 1; END IF": True,
+    "SELECT n INTO v FROM total WHERE id = 1; NEW.who := v": True, "NEW.who := (SELECT count(*) FROM log)": True,
+    "INSERT INTO chain VALUES (NEW.n)": True, "NEW.who := pg_trigger_depth()": True,
+    "RAISE NOTICE 'n %', NEW.n": False, "NEW.who := nextval('s')": False,
+    "FOR i IN 1..2 LOOP INSERT INTO log (note) VALUES (i); END LOOP": False,
+    "NEW.who := set_config('my.count', current_setting('my.count') || 'x', false)": False,
+    "BEGIN INSERT INTO total VALUES (1, 0); EXCEPTION WHEN unique_violation THEN NEW.who := 'taken'; END": False}
+
+
+@pytest.mark.parametrize("is_inside", [False, True])
+@pytest.mark.parametrize("body", TRIGGER_BODIES)
+def test_a_trigger_does_the_same_without_a_session(body: str, is_inside: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    outcomes = []
+    for executor in ("auto", "row"):                         # the latter takes no fast statement
+        with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
+            sql = db.session().frontend("sql")
+            sql.execute(f"""
+                CREATE TABLE t (id integer PRIMARY KEY, n integer CHECK (n < 100), at timestamptz, who text);
+                CREATE TABLE log (note text, at timestamptz DEFAULT now()); CREATE TABLE chain (n integer);
+                CREATE TABLE total (id integer PRIMARY KEY, n integer); CREATE SEQUENCE s;
+                INSERT INTO t VALUES (1, 0); INSERT INTO total VALUES (1, 0); SET my.count = '';
+                CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$
+                    DECLARE v integer; BEGIN {body}; RETURN NEW; END $$;
+                CREATE FUNCTION g() RETURNS trigger LANGUAGE plpgsql AS $$
+                    BEGIN INSERT INTO log (note) VALUES (pg_trigger_depth()); RETURN NULL; END $$;
+                CREATE TRIGGER f BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION f();
+                CREATE TRIGGER g AFTER INSERT ON chain FOR EACH ROW EXECUTE FUNCTION g();
+                SET phantomdb.executor = '{executor}'""")
+            text, seen = "UPDATE t SET n = n + ? WHERE id = 1 RETURNING n, who, at = now()", []
+            sql.execute("BEGIN" if is_inside else "SELECT 1")
+            for _ in range(4):
+                seen.append((rows(sql, text, 1), list(sql.notices)))
+            with monkeypatch.context() as patch:
+                if executor == "auto" and TRIGGER_BODIES[body]:
+                    patch.delattr(Session, "run")
+                seen.append((rows(sql, text, 1), list(sql.notices)))
+            sql.execute("COMMIT")
+            with pytest.raises(CheckViolation):
+                rows(sql, text, 100)
+            seen.append((rows(sql, text, 1), list(sql.notices)))
+            outcomes.append((seen, rows(sql, "SELECT note FROM log"), rows(sql, "SELECT * FROM total")))
+    assert outcomes[0] == outcomes[1]
+
+
+def test_a_trigger_relies_on_the_definitions_of_what_it_writes(sql: SqlSession) -> None:
+    sql.execute("""
+        CREATE TABLE t (id integer PRIMARY KEY); CREATE TABLE log (id integer);
+        CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO log VALUES (NEW.id); RETURN NULL;
+        END $$; CREATE TRIGGER f AFTER INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()""")
+    for number in range(3):
+        sql.execute("INSERT INTO t VALUES (?)", (number,))
+    sql.execute("BEGIN")
+    sql.execute("INSERT INTO t VALUES (?)", (3,))
+    sql.session.another().frontend("sql").execute("CREATE INDEX ON log (id)")
+    with pytest.raises(RetryableConflict):
+        sql.execute("COMMIT")

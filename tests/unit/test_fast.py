@@ -149,7 +149,7 @@ def test_it_is_not_fast(db: phantomdb.Database, text: str) -> None:
     assert made is None or isinstance(made, FastQuery | FastChange | SessionChange)       # the row executor's
 
 
-def test_only_the_time_and_the_like_need_a_session(db: phantomdb.Database) -> None:
+def test_only_functions_with_effects_need_a_session(db: phantomdb.Database) -> None:
     sql = opened(db)
     sql.execute("""
         CREATE TABLE parent (id integer PRIMARY KEY, x integer);
@@ -162,10 +162,11 @@ def test_only_the_time_and_the_like_need_a_session(db: phantomdb.Database) -> No
     for text in ("INSERT INTO parent VALUES (?, 1)", "DELETE FROM parent WHERE id = ?",
                  "UPDATE parent SET id = 1 WHERE id = ?", "INSERT INTO child VALUES (?, 1) ON CONFLICT DO NOTHING",
                  "INSERT INTO serial (x) VALUES (?)", "INSERT INTO lower VALUES (?, 'x')",
-                 "INSERT INTO made VALUES (?, 1)", "INSERT INTO moment VALUES (?, NULL)",
+                 "INSERT INTO made VALUES (?, 1)", "INSERT INTO moment VALUES (?)",
                  "DELETE FROM moment WHERE id = ?"):
         assert isinstance(sql.bind(sql._plans.statements(text)[0], (1,)).fast, FastChange), text
-    assert isinstance(sql.bind(sql._plans.statements("INSERT INTO moment VALUES (?)")[0], (1,)).fast, SessionChange)
+    text = "INSERT INTO parent VALUES (?, pg_try_advisory_lock(1)::integer)"
+    assert isinstance(sql.bind(sql._plans.statements(text)[0], (1,)).fast, SessionChange)
 
 
 # -------------------------------------------------------------------- the same as the general path

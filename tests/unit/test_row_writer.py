@@ -42,7 +42,7 @@ def inserter(house: House, table: int) -> Callable[[Any, list[Any]], Any]:
         rules = rows.layouts.rules(rows.catalog, table)
         change = RowInsert(rules.inserting(tuple(range(len(rules.table.columns)))), rows.sequences, finish,
                            conflict=OnConflict(None))
-    return lambda core, source: change.attempt(core, None, source, (), True)
+    return lambda core, source: change.attempt(core, None, source, (), True, None)
 
 
 def version_of(house: House) -> bytes:

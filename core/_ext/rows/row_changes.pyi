@@ -7,6 +7,7 @@ from phantomdb.core._ext.rows.row_writer import RowWriter
 from phantomdb.core._ext.rows.write_rules import Operation
 from phantomdb.core._ext.storage.transaction import TransactionCore
 from phantomdb.core.catalog.sequences import SequenceStore
+from phantomdb.core.tables.row_triggers import Routines
 from phantomdb.core.tables.rows import RowTransaction
 
 _Row: TypeAlias = tuple[Any, ...]
@@ -20,11 +21,11 @@ class RowChange:
     def operation(self) -> Operation: ...
     @property
     def takes_numbers(self) -> bool: ...
-    def run(self, core: TransactionCore, rows: RowTransaction | None, source: Iterable[_Row], tail: _Row = (),
+    def run(self, core: TransactionCore, rows: RowTransaction, source: Iterable[_Row], tail: _Row = (),
             view_checks: tuple[tuple[str, Callable[[Sequence[Any]], object]], ...] = ()) -> int | list[_Row]:
         """The number of changed rows, or the rows of RETURNING. Errors as of RowWriter."""
     def attempt(self, core: TransactionCore, rows: RowTransaction | None, source: list[_Row], tail: Sequence[Any],
-                is_raw: bool = False) -> int | list[_Row]:
+                is_raw: bool, routines: Routines | None) -> int | list[_Row]:
         """run() for a caller that repeats the statement after an error: it gives back the values of sequences then.
         `is_raw`: the values of an insert are not converted yet; raises TypeError if one needs that."""
 

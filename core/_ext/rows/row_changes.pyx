@@ -51,15 +51,16 @@ cdef class RowChange:
         self.takes_numbers = any(self.operation.rules.sequences)
         return 0
 
-    def run(self, TransactionCore core not None, rows, source, tuple tail=(), tuple view_checks=()):
+    def run(self, TransactionCore core not None, rows not None, source, tuple tail=(), tuple view_checks=()):
         cdef RowWriter writer = RowWriter.__new__(RowWriter)
         writer.start(self.operation.rules, core, rows, self.numbers)
-        writer.view_checks = view_checks
+        writer.view_checks, writer.routines = view_checks, rows.routines
         return self.run_with(writer, source, tail, False)
 
-    def attempt(self, TransactionCore core not None, rows, list source not None, tail, bint is_raw=False):
+    def attempt(self, TransactionCore core not None, rows, list source not None, tail, bint is_raw, routines):
         cdef RowWriter writer = RowWriter.__new__(RowWriter)
         writer.start(self.operation.rules, core, rows, self.numbers)
+        writer.routines = routines
         if not self.takes_numbers:
             return self.run_with(writer, source, tail, is_raw)
         writer.taken = []

@@ -48,6 +48,7 @@ cdef class RowWriter:
     cdef RowFormat format
     cdef readonly TransactionCore core
     cdef readonly object rows        # the RowTransaction, or None
+    cdef public object routines      # runs triggers, or None
     cdef readonly object numbers     # the database's sequences
     cdef readonly Unfinished unfinished      # None: nothing so far
     cdef public bint validates

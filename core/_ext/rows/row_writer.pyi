@@ -7,7 +7,7 @@ from phantomdb.core._ext.storage.transaction import TransactionCore
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.tables.constraints import Departure, Reference
 from phantomdb.core.tables.index_layout import Row
-from phantomdb.core.tables.row_triggers import BlockTrigger
+from phantomdb.core.tables.row_triggers import BlockTrigger, Routines
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.rules import TableRules
 
@@ -30,12 +30,13 @@ class Unfinished:
         """Those whose triggers FOR EACH STATEMENT are due."""
 
 class RowWriter:
-    """Writes the rows of one table in one statement. `rows` may be None unless triggers run or rows expire; then no
-    check is deferred.
+    """Writes the rows of one table in one statement. `rows` may be None unless rows expire; then no check is
+    deferred.
 
     A call that raises may leave some of its writes: roll back to a mark. It raises the errors of constraints, defaults
     and triggers, those of KeyCodec.encode and RecordCodec.encode, LimitExceeded and TransactionClosed."""
 
+    routines: Routines | None        # runs triggers; at first, that of `rows`
     validates: bool                  # False: skip the validator of a collection
     view_checks: tuple[tuple[str, Callable[[Sequence[Any]], object]], ...]       # must be true for new rows
 

@@ -94,11 +94,11 @@ cdef class RowWriter:
 
     def __init__(self, RowRules rules not None, TransactionCore core not None, rows, numbers, Unfinished unfinished):
         self.start(rules, core, rows, numbers)
-        self.unfinished = unfinished
+        self.unfinished, self.routines = unfinished, None if rows is None else rows.routines
 
     cdef int start(self, RowRules rules, TransactionCore core, object rows, object numbers) except -1:
         self.rules, self.format, self.core, self.rows, self.numbers = rules, rules.format, core, rows, numbers
-        self.validates, self.view_checks = True, ()
+        self.validates, self.view_checks, self.routines = True, (), None
         return 0
 
     cdef int begin(self, Work *work, bint has_many) except -1:
@@ -195,7 +195,7 @@ cdef class RowWriter:
         if rules.collection is not None:
             row[0], row[1] = rules.collection.completed(row[0], row[1], validates=self.validates)
         for trigger in operation.before:
-            returned = trigger.fire(self.rows.routines, row, old)
+            returned = trigger.fire(self.routines, row, old)
             if returned is None:
                 return False
             row[:] = returned
@@ -615,7 +615,7 @@ cdef class RowWriter:
         if operation.before:
             old = tuple(self.format.decode(&work.before, None))
             for trigger in operation.before:
-                if trigger.fire(self.rows.routines, None, old) is None:
+                if trigger.fire(self.routines, None, old) is None:
                     return False
             self.require_same(row_key, work)
         self.remove_row(operation, row_key, indexes, work)

@@ -1,13 +1,13 @@
 """Fast statements (statements.py) for changes: they run a program (changes/programs.py) without binding it again.
 
-    FastChange       depends on its parameters and rows alone, so it needs only a TransactionCore
-    SessionChange    has triggers, rows that expire, or functions of the time or the session: it runs as any statement
+    FastChange       needs only a TransactionCore, and an Attempt (attempts.py) for triggers and functions like now()
+    SessionChange    runs as any statement does: it meets rows that expire, or calls functions that have effects
 
 A FastChange finds its rows by the row executor, and only if these are few, since long statements must stay cancellable.
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.row_changes import RowChange
@@ -18,12 +18,15 @@ from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.query import plan
 from phantomdb.core.query.changes.programs import ChangeProgram, over_row, rows_of_cells
 from phantomdb.core.query.errors import CharacterNotInRepertoire, StatementTooComplex
+from phantomdb.core.query.fast.attempts import Attempt, needs_session
 from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.parts import PLAIN_MOMENTS, NotFast, Preparer, simple_scan_of
+from phantomdb.core.query.fast.prepared import MOST_PASSED
 from phantomdb.core.query.fast.statements import FALLBACK_ERRORS, FastChange, FastStatement, Parameters, Row, values_of
-from phantomdb.core.query.planning.facts import CONTEXT, ELSEWHERE, PARAMETER, SUBQUERY, facts
+from phantomdb.core.query.planning.facts import CONTEXT, PARAMETER, SUBQUERY, facts
 from phantomdb.core.query.rows.executor import MOST_COST
 from phantomdb.core.query.session import Session, StalePlan
+from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.rules import takes_values
 from phantomdb.core.values import Kind
 
@@ -33,8 +36,9 @@ if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.session_state import SessionState
-    from phantomdb.core.tables.rows import RowTransaction
 
+Rows = RowTransaction | None             # of the explicit transaction
+Tried = Attempt | None
 # (transaction, parameters) -> the result of a change's query; None: an executor must run it.
 Read = Callable[["TransactionCore", Parameters], list[Row] | None]
 
@@ -51,34 +55,51 @@ def prepare(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog)
     except NotFast:
         read = None
     change = program.change
-    if not isinstance(change, RowChange) or _needs_session(program, query):
-        return SessionChange(catalog, program, fits, read)
+    parts = [*(cell for row in program.values for cell in row if _moment(cell) is None), *program.expressions,
+             *program.reach.expressions, *(() if query is None else (query.query.plan,))]
+    if not isinstance(change, RowChange) or program.reach.expires or program.subqueries or program.view_checks or any(
+            map(needs_session, parts)):
+        return SessionChange(catalog, program, fits, read, None)
     fast = _of_values(program, change, fits, catalog) if query is None else _of_query(
         program, change, fits, read or _read_few(query), catalog)
     fast.add_relations(program.reach.fences)
-    fast.takes_numbers = change.takes_numbers
+    fast.takes_numbers = change.takes_numbers or program.reach.has_triggers
+    fast.needs_attempt = program.reach.has_triggers or any(facts(part).traits & CONTEXT for part in parts)
     if program.names:
         fast.names, fast.types = program.names, program.types
-    return fast
-
-
-def _needs_session(program: ChangeProgram, query: PreparedQuery | None) -> bool:
-    parts = [*(cell for row in program.values for cell in row if _moment(cell) is None), *program.expressions,
-             *(() if query is None else (query.query.plan,))]
-    return program.reach.needs_session or bool(program.subqueries or program.view_checks) or any(
-        facts(part).traits & (CONTEXT | ELSEWHERE) for part in parts)
+    return SessionChange(catalog, program, fits, read, fast) if program.reach.has_triggers else fast
 
 
 class SessionChange(FastStatement):
-    """Unlike other fast statements, it raises the errors of its change."""
+    """Unlike other fast statements, it raises the errors of its change.
 
-    __slots__ = ("_fits", "_program", "_read")
+    `fast`: the same without a session, which is tried first, since only a run tells whether triggers need one. After
+    each failure it is passed over for twice as many runs."""
 
-    def __init__(self, catalog: Catalog, program: ChangeProgram, fits: ParameterTypes, read: Read | None) -> None:
+    __slots__ = ("_fast", "_fits", "_passed", "_program", "_read", "_to_pass")
+
+    def __init__(self, catalog: Catalog, program: ChangeProgram, fits: ParameterTypes, read: Read | None,
+                 fast: FastChange | None) -> None:
         super().__init__(catalog, program.tag, True)
-        self._program, self._fits, self._read = program, fits, read
+        self._program, self._fits, self._read, self._fast = program, fits, read, fast
+        self._passed = self._to_pass = 1                     # the first run binds the statements of the triggers
+
+    def add_relations(self, relations: Iterable[int]) -> None:
+        super().add_relations(relations)
+        if self._fast is not None:
+            self._fast.add_relations(self.used)
+
+    def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
+        return None if self._fast is None else self._fast.run_in(attempt, parameters)
 
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
+        if self._to_pass > 0:
+            self._to_pass -= 1
+        elif self._fast is not None and not session.depth:
+            if (result := self._fast.run(session, parameters)) is not None:
+                self._passed = 0
+                return result
+            self._to_pass = self._passed = min(2 * self._passed + 1, MOST_PASSED)
         if session.is_failed or (values := self._fits(parameters)) is None:
             return None
         assert isinstance(session, Session)
@@ -105,28 +126,32 @@ class SessionChange(FastStatement):
 # -------------------------------------------------------------------- VALUES
 
 def _of_values(program: ChangeProgram, change: RowChange, fits: ParameterTypes, catalog: Catalog) -> FastChange:
-    attempt, raw = change.attempt, _raw_cells(program, change)
+    write, raw = change.attempt, _raw_cells(program, change)
     if raw is not None:
         count = len(fits)
 
-        def apply(core: TransactionCore, parameters: Parameters, rows: RowTransaction | None = None) -> object:
-            return None if len(parameters) != count else attempt(
-                core, rows, computed_rows((parameters,), raw), (), True)
+        def apply(core: TransactionCore, parameters: Parameters, rows: Rows = None, attempt: Tried = None) -> object:
+            return None if len(parameters) != count else write(
+                core, rows, computed_rows((parameters,), raw), (), True, attempt)
 
-        def apply_many(core: TransactionCore, many: Sequence[Parameters], rows: RowTransaction | None = None) -> object:
-            return _count(attempt(core, rows, computed_rows(many, raw), (), True)) if (
+        def apply_many(core: TransactionCore, many: Sequence[Parameters], rows: Rows = None, attempt: Tried = None
+                       ) -> object:
+            return _count(write(core, rows, computed_rows(many, raw), (), True, attempt)) if (
                 set(map(len, many)) == {count}) else None
     else:
         cells = tuple([tuple([_moment(value) or cell for value, cell in zip(*row, strict=True)])
                        for row in zip(program.values, program.cells, strict=True)])
 
-        def apply(core: TransactionCore, parameters: Parameters, rows: RowTransaction | None = None) -> object:
+        def apply(core: TransactionCore, parameters: Parameters, rows: Rows = None, attempt: Tried = None) -> object:
             values = fits(parameters)
-            return None if values is None else attempt(core, rows, rows_of_cells(cells, (values,)), values)
+            return None if values is None else write(
+                core, rows, rows_of_cells(cells, (values,)), values, False, attempt)
 
-        def apply_many(core: TransactionCore, many: Sequence[Parameters], rows: RowTransaction | None = None) -> object:
+        def apply_many(core: TransactionCore, many: Sequence[Parameters], rows: Rows = None, attempt: Tried = None
+                       ) -> object:
             values = fits.all(many)
-            return None if values is None else _count(attempt(core, rows, rows_of_cells(cells, values), ()))
+            return None if values is None else _count(
+                write(core, rows, rows_of_cells(cells, values), (), False, attempt))
 
     return FastChange(catalog, program.tag, True, program.table, apply, apply_many if program.takes_many else None)
 
@@ -169,12 +194,13 @@ def _moment(cell: plan.Expression) -> RowExpression | None:
 
 def _of_query(program: ChangeProgram, change: RowChange, fits: ParameterTypes, read: Read, catalog: Catalog
               ) -> FastChange:
-    attempt, is_shaped = change.attempt, program.key is None and program.late is None
+    write, is_shaped = change.attempt, program.key is None and program.late is None
 
-    def apply(core: TransactionCore, parameters: Parameters, rows: RowTransaction | None = None) -> object:
+    def apply(core: TransactionCore, parameters: Parameters, rows: Rows = None, attempt: Tried = None) -> object:
         if (values := fits(parameters)) is None or (source := read(core, values)) is None:
             return None
-        return attempt(core, rows, source if is_shaped else list(program.shaped(source, tuple(values))), values)
+        source = source if is_shaped else list(program.shaped(source, tuple(values)))
+        return write(core, rows, source, values, False, attempt)
 
     return FastChange(catalog, program.tag, True, program.table, apply)
 

@@ -17,6 +17,7 @@ from phantomdb.core.query.planning.facts import CONTEXT, ELSEWHERE, facts
 from phantomdb.core.query.result import Result
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.fast.attempts import Attempt
     from phantomdb.core.query.fast.prepared import PreparedQuery
     from phantomdb.core.query.session_state import SessionState
 
@@ -62,3 +63,8 @@ class FastQuery(FastStatement):
         if result_rows is None or result_rows is STALE:
             return None
         return Result(self.names, self.columns, result_rows, None, self.tag, len(result_rows))
+
+    def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
+        attempt.use(self.used, self.fences)
+        rows = None if (values := self.fits(parameters)) is None else self.prepared.rows(attempt.core, values)
+        return None if rows is None else Result(self.names, self.columns, rows, None, self.tag, len(rows))

@@ -17,7 +17,8 @@ TransactionCore.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import TYPE_CHECKING, Any, cast
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.rows.row_reader import STALE
@@ -27,7 +28,8 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.storage import VERSION_BYTES, fence_key
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query import plan
+from phantomdb.core.query import context, plan
+from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.query.result import Result
 
 if TYPE_CHECKING:
@@ -44,7 +46,7 @@ Parameters = Sequence[Any]
 FEW = 100                                # rows that may be read while others wait
 
 # Errors of values and the store, which the general path will raise again in their final form.
-FALLBACK_ERRORS = (PhantomError, TypeError, ValueError, ArithmeticError, LookupError, FieldMismatch)
+FALLBACK_ERRORS = (PhantomError, TypeError, ValueError, ArithmeticError, LookupError, FieldMismatch, NeedsSession)
 
 
 class FastStatement:
@@ -52,16 +54,18 @@ class FastStatement:
     with which it was bound. `used`: the relations that it names; a transaction in which it runs commits only if none of
     their definitions has changed."""
 
-    __slots__ = ("catalog", "is_exact", "tag", "used", "version_row")
+    __slots__ = ("catalog", "fences", "is_exact", "tag", "used", "version_row")
 
     def __init__(self, catalog: Catalog, tag: str, is_exact: bool) -> None:
         self.tag, self.catalog, self.is_exact = tag, catalog, is_exact
         self.used: frozenset[int] = frozenset()
+        self.fences: tuple[bytes, ...] = ()                  # the internal keys of their definitions
         self.version_row = catalog.stored_version.to_bytes(VERSION_BYTES, "big")
 
     def add_relations(self, relations: Iterable[int]) -> None:
         """Adds relations to `used`."""
         self.used = self.used.union(relations)
+        self.fences = tuple([bytes((CATALOG_PREFIX,)) + fence_key(relation) for relation in sorted(self.used)])
 
     def is_for(self, catalog: Catalog) -> bool:
         return catalog is self.catalog or catalog.version == self.catalog.version
@@ -69,6 +73,10 @@ class FastStatement:
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
         """The result, or None: nothing has changed, and the statement needs the general path."""
         raise NotImplementedError
+
+    def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
+        """run() for a trigger of a fast change, which gives up as a whole after None or an error."""
+        return None
 
 
 # -------------------------------------------------------------------- operands
@@ -139,6 +147,12 @@ class FastRead(FastStatement):
             return None
         return Result(self.names, self.types, result_rows, None, self.tag, len(result_rows))
 
+    def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
+        attempt.use(self.used, self.fences)
+        read = self.read.few if isinstance(self.read, RangeRead) else self.read
+        rows = read(attempt.core, parameters, None)
+        return None if rows is None else Result(self.names, self.types, rows, None, self.tag, len(rows))
+
 
 def read_by_key(read: Callable[..., Any], key: Sequence[Operand]) -> Callable[..., Any]:
     """A function like `read`, which takes a key, that takes the parameters instead."""
@@ -193,8 +207,8 @@ class RangeRead:
 
 # -------------------------------------------------------------------- changes
 
-# (transaction, parameters[, its rows if it is an explicit one]) -> the number of changed rows, or the rows of
-# RETURNING; None to give up.
+# (transaction, parameters[, its rows if it is an explicit one[, an Attempt]]) -> the number of changed rows, or the
+# rows of RETURNING; None to give up.
 Change = Callable[..., Any]
 
 
@@ -202,7 +216,7 @@ class FastChange(FastStatement):
     """`apply_many` takes rows of parameters, and gives a number. `names` and `types` are those of RETURNING; `names`
     is None without it."""
 
-    __slots__ = ("apply", "apply_many", "fences", "names", "table", "takes_numbers", "types")
+    __slots__ = ("apply", "apply_many", "names", "needs_attempt", "table", "takes_numbers", "types")
 
     def __init__(self, catalog: Catalog, tag: str, is_exact: bool, table: int, apply: Change,
                  apply_many: Change | None = None, names: tuple[str, ...] | None = None, types: tuple[Type, ...] = ()
@@ -211,11 +225,8 @@ class FastChange(FastStatement):
         self.table, self.apply, self.apply_many = table, apply, apply_many
         self.names, self.types = names, types
         self.takes_numbers = False                           # from sequences, which currval() must know
+        self.needs_attempt = False                           # for its triggers, or functions such as now()
         self.add_relations((table,))
-
-    def add_relations(self, relations: Iterable[int]) -> None:
-        super().add_relations(relations)
-        self.fences = tuple([bytes((CATALOG_PREFIX,)) + fence_key(relation) for relation in sorted(self.used)])
 
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
         changed = self._run(session, self.apply, parameters)
@@ -229,6 +240,15 @@ class FastChange(FastStatement):
         session.engine.figures.note(self.table, len(changed))
         return Result(self.names, self.types, changed, None, self.tag, len(changed))
 
+    def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
+        attempt.use(self.used, self.fences)
+        changed = self.apply(attempt.core, parameters, attempt.open_rows, attempt)
+        if changed is None:
+            return None
+        count = changed if self.names is None else len(changed)
+        attempt.caller.engine.figures.note(self.table, count)
+        return Result(self.names or (), self.types, self.names and changed, None, self.tag, count)
+
     def run_many(self, session: SessionState, rows: Sequence[Parameters]) -> int | None:
         """run() for each row of parameters, all or none. Returns the total number of changed rows."""
         count: int | None = self._run(session, self.apply_many or self._one_by_one, rows)
@@ -238,11 +258,11 @@ class FastChange(FastStatement):
             session.engine.figures.note(self.table, count)
         return count
 
-    def _one_by_one(self, core: TransactionCore, many: Sequence[Parameters], rows: RowTransaction | None = None
-                    ) -> int | None:
+    def _one_by_one(self, core: TransactionCore, many: Sequence[Parameters], rows: RowTransaction | None = None,
+                    attempt: Attempt | None = None) -> int | None:
         total = 0
         for parameters in many:
-            count = self.apply(core, parameters, rows)
+            count = self.apply(core, parameters, rows, attempt)
             if count is None:
                 return None
             total += count if self.names is None else len(count)
@@ -274,7 +294,18 @@ class FastChange(FastStatement):
                 core.rollback_to(mark)
         return count
 
+    def _attempted(self, session: SessionState, apply: Change, core: TransactionCore, parameters: Any,
+                   rows: RowTransaction | None = None) -> Any:
+        attempt = Attempt(session, self.catalog, core, rows)
+        token = context.enter(cast("context.StatementContext", attempt))
+        try:
+            return apply(core, parameters, rows, attempt)
+        finally:
+            context.leave(token)
+
     def _run(self, session: SessionState, apply: Change, parameters: Any) -> Any:
+        if self.needs_attempt:
+            apply = partial(self._attempted, session, apply)
         if session.rows is not None:
             return self._run_within(session, session.rows, apply, parameters)
         commits = session.commits

@@ -22,6 +22,7 @@ from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import (
     CardinalityViolation, FeatureNotSupported, QueryError, SyntaxFailure, UndefinedParameter,
 )
+from phantomdb.core.query.fast.attempts import NeedsSession, needs_session
 from phantomdb.core.query.planning.facts import CONTEXT, SUBQUERY, facts
 from phantomdb.core.query.planning.optimizer import conjuncts
 from phantomdb.core.query.planning.rewrite import substitute
@@ -105,8 +106,8 @@ class Plan:
     """One binding of a statement. `row`: the type of its rows. `evaluate`: computes an expression from the values of a
     frame; None: `bound` has to run."""
 
-    __slots__ = ("bound", "evaluate", "inputs", "invocation", "needs_context", "row", "scope", "type", "types",
-                 "version")
+    __slots__ = ("bound", "evaluate", "inputs", "invocation", "needs_context", "needs_session", "row", "scope", "type",
+                 "types", "version")
     bound: BoundStatement
     invocation: Invocation
 
@@ -115,7 +116,7 @@ class Plan:
         self.inputs: list[_Input | None] = []
         self.types: list[tuple[int, Type | None]] = []
         self.evaluate: Callable[[list[Any]], Any] | None = None
-        self.needs_context = False
+        self.needs_context = self.needs_session = False
         self.row = self.type = TEXT
 
     def is_for(self, frame: Frame) -> bool:
@@ -155,6 +156,13 @@ class EmbeddedStatement:
         return result, record(result.names, result.types)
 
     def _run(self, frame: Frame, planned: Plan) -> tuple[Result, Plan]:
+        if frame.attempt is not None:
+            bound = planned.bound
+            result = None if bound.fast is None or bound.fields else bound.fast.run_in(
+                frame.attempt, _arguments(planned.inputs, frame.values))
+            if result is None:
+                raise NeedsSession
+            return result, planned
         session, mismatches = frame.session, None
         while True:
             bound, arguments = planned.bound, _arguments(planned.inputs, frame.values)
@@ -233,7 +241,10 @@ class EmbeddedExpression(EmbeddedStatement):
             if len(rows) > 1:
                 raise CardinalityViolation("query returned more than one row")
             return held_value(rows[0][0] if rows else None, planned.type), planned.type
-        if planned.needs_context and not _is_current(context.current(), frame):
+        if frame.attempt is not None:
+            if planned.needs_session:
+                raise NeedsSession
+        elif planned.needs_context and not _is_current(context.current(), frame):
             with frame.session.context(frame.rows):
                 return planned.evaluate(frame.values), planned.type
         return planned.evaluate(frame.values), planned.type
@@ -259,6 +270,9 @@ class EmbeddedExpression(EmbeddedStatement):
             raise SyntaxFailure(f"query returned {len(query.columns)} columns")
         planned.type = query.columns[0].type
         tree = query.plan
+        if isinstance(tree, plan.Project) and isinstance(inner := tree.input, plan.Project) and isinstance(
+                tree.items[0].expression, plan.Literal):     # RETURN NULL: an untyped literal has become a text
+            tree = plan.Project(inner.input, tree.items)
         if queries.steps or not isinstance(tree, plan.Project) or tree.input != _NO_TABLE or (
                 facts(tree).traits & SUBQUERY):
             self._keep(frame, queries, planned, query)
@@ -266,7 +280,7 @@ class EmbeddedExpression(EmbeddedStatement):
         value = inlined(queries, tree.items[0].expression) if queries.calls_routines else tree.items[0].expression
         assert isinstance(queries.variables, FrameVariables)
         planned.evaluate = _compiled(value, queries.variables.inputs)
-        planned.needs_context = bool(facts(value).traits & CONTEXT)
+        planned.needs_context, planned.needs_session = bool(facts(value).traits & CONTEXT), needs_session(value)
 
     def _query(self, queries: BaseQueryBinder) -> plan.Query:
         return queries.settled(queries.bind(self.statement.node, may_lock=True))

@@ -14,6 +14,7 @@ from phantomdb.core.query.errors import (
     CheckViolation, DatatypeMismatch, NotInThatState, NotNullViolation, NullValueNotAllowed, ProgramLimitExceeded,
     QueryError, UndefinedColumn,
 )
+from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
 from phantomdb.core.query.values.casts import caster, fields_of, output_text, record_of
 from phantomdb.core.query.values.coercion import Context, can_cast
@@ -67,15 +68,21 @@ class Namespace(NamedTuple):
 
 class Frame:
     """One call. `types`: of the variables; None for a record without a row. `result`: the type to return; `returned`:
-    the values of RETURN and RETURN NEXT."""
+    the values of RETURN and RETURN NEXT. An `attempt` stands for the session and its rows."""
 
-    __slots__ = ("_turns", "domains", "errors", "result", "returned", "row_count", "rows", "session", "sql", "types",
-                 "values")
+    __slots__ = ("_turns", "attempt", "domains", "errors", "result", "returned", "row_count", "rows", "session", "sql",
+                 "types", "values")
 
-    def __init__(self, sql: BaseSqlSession, values: list[Any], types: list[Type | None], result: Type = VOID) -> None:
-        self.sql, self.session, self.values, self.types, self.result = sql, sql.session, values, types, result
-        assert sql.session.rows is not None
-        self.rows: RowTransaction = sql.session.rows
+    def __init__(self, sql: BaseSqlSession, values: list[Any], types: list[Type | None], result: Type = VOID,
+                 attempt: Attempt | None = None) -> None:
+        self.values, self.types, self.result, self.attempt = values, types, result, attempt
+        if attempt is None:
+            assert sql.session.rows is not None
+            self.sql, self.session = sql, sql.session
+            self.rows: RowTransaction = sql.session.rows
+        else:
+            stand_in: Any = attempt
+            self.sql = self.session = self.rows = stand_in
         self.domains: dict[int, int | None] = {}             # by slot
         self.returned: list[Any] = []
         self.row_count = 0                                   # of the last statement
@@ -92,6 +99,8 @@ class Frame:
     def turn(self, more: int = 0) -> None:
         """Called before each iteration of a loop; `more` iterations are known to follow. StatementCancelled,
         StatementTimeout, ProgramLimitExceeded."""
+        if self.attempt is not None:                         # it could not be cancelled
+            raise NeedsSession
         self._turns += 1
         if self._turns + more > MAX_TURNS:
             raise ProgramLimitExceeded(f"the loops of a block have at most {MAX_TURNS:,} turns")

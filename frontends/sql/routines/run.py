@@ -13,8 +13,9 @@ from phantomdb.core.catalog.objects import Function, Table, Trigger
 from phantomdb.core.query.errors import (
     DatatypeMismatch, InvalidFunctionDefinition, NoReturn, QueryError, StatementTooComplex, UndefinedFunction,
 )
+from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.result import Result
-from phantomdb.core.values import BIGINT, INT, TEXT, VOID, Type, array, composed
+from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, VOID, Type, array, composed
 from phantomdb.frontends.sql import clauses as c
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.expressions import ExpressionBinder
@@ -222,23 +223,50 @@ def run_block(sql: BaseSqlSession, text: str) -> None:
 
 # -------------------------------------------------------------------- triggers
 
-def fire(sql: BaseSqlSession, table: Table, trigger: Trigger, operation: str,
-         new: tuple[Any, ...] | None, old: tuple[Any, ...] | None) -> tuple[Any, ...] | None:
-    """The row that the trigger's function returns; None: NULL. NoReturn, and errors of the statements in it."""
-    assert sql.session.rows is not None
-    catalog = sql.session.rows.catalog
+class _Fired(NamedTuple):
+    """What all calls of one trigger have in common. `values`: those of a frame after TG_OP; `types`: all of a frame."""
+
+    version: int                         # of the catalog
+    function: Function
+    program: Program
+    row: Type
+    values: list[Any]
+    types: list[Type | None]
+
+
+class Triggers(Bounded[tuple[int, str], _Fired]):
+    """By table and name."""
+
+    def __init__(self) -> None:
+        super().__init__(CACHED_PROGRAMS)
+
+
+def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger) -> _Fired:
     function = catalog.get(trigger.function)
     if not isinstance(function, Function):
         raise UndefinedFunction(f"the function of trigger {trigger.name} does not exist")
-    _, _, signature, program = sql.session.engine.shared(Programs).of(function, catalog, table.id)
-    row, is_ignored = signature.result, trigger.is_after or trigger.for_statement
-    frame = Frame.of(sql, program.width, [
-        *((None, None) if trigger.for_statement else (new, old)), operation, trigger.name,
-        "AFTER" if trigger.is_after else "BEFORE", "STATEMENT" if trigger.for_statement else "ROW", table.id,
-        table.name, table.name, catalog.objects[table.schema].name, len(trigger.arguments),
-        list(trigger.arguments) or None], [row, row, *_OF_TRIGGERS.values()], row)
+    _, _, signature, program = programs.of(function, catalog, table.id)
+    row, declared = signature.result, [None] * (program.width - 3 - len(_OF_TRIGGERS))
+    return _Fired(catalog.version, function, program, row, [
+        trigger.name, "AFTER" if trigger.is_after else "BEFORE", "STATEMENT" if trigger.for_statement else "ROW",
+        table.id, table.name, table.name, catalog.objects[table.schema].name, len(trigger.arguments),
+        list(trigger.arguments) or None, *declared], [BOOL, row, row, *_OF_TRIGGERS.values(), *declared])
+
+
+def fire(sql: BaseSqlSession, table: Table, trigger: Trigger, operation: str, new: tuple[Any, ...] | None,
+         old: tuple[Any, ...] | None, attempt: Attempt | None) -> tuple[Any, ...] | None:
+    """The row that the trigger's function returns; None: NULL. With an `attempt`, the function does not see the
+    session. NoReturn, and errors of the statements in it."""
+    engine, rows = sql.session.engine, sql.session.rows if attempt is None else attempt
+    assert rows is not None
+    triggers, key = engine.shared(Triggers), (table.id, trigger.name)
+    fired = triggers.get(key)
+    if fired is None or fired.version != rows.catalog.version:
+        fired = triggers.put(key, _fired(engine.shared(Programs), rows.catalog, table, trigger))
+    _, function, program, row, values, types = fired
+    frame = Frame(sql, [False, new, old, operation, *values], types.copy(), row, attempt)
     _run(function, program, frame)
     if not frame.returned:
         raise NoReturn("control reached end of trigger procedure without RETURN")
-    returned: tuple[Any, ...] | None = None if is_ignored else frame.returned[0]
+    returned: tuple[Any, ...] | None = None if trigger.is_after or trigger.for_statement else frame.returned[0]
     return returned

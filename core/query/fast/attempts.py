@@ -1,0 +1,119 @@
+"""What a fast change has in place of its session: enough for now(), current_user, and triggers that only compute, and
+read or write few rows.
+
+An Attempt stands for the statement's context (context.py), and for the session in which a trigger's function runs. It
+has the attributes of both that can be read without an effect. Asking for any other, as a loop, a notice, an exception
+handler or a statement that is not bound yet does, raises NeedsSession: then the change is undone, and runs in the
+session.
+"""
+from __future__ import annotations
+
+import datetime
+from typing import TYPE_CHECKING, NoReturn, cast
+
+from phantomdb.core._ext.rows.writes import fence
+from phantomdb.core.query import plan
+from phantomdb.core.query.functions.registry import Volatility, volatility_of
+from phantomdb.core.query.planning.facts import ELSEWHERE, ROUTINE, VOLATILE, facts
+from phantomdb.core.query.planning.rewrite import walk
+from phantomdb.core.query.values.time_zones import zone_named
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import Table, Trigger
+    from phantomdb.core.query.context import Configuration
+    from phantomdb.core.query.session_routines import CallingSession
+    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.tables.index_layout import Row
+    from phantomdb.core.tables.rows import RowTransaction
+
+MAX_DEPTH = 8                            # of triggers; the session counts deeper ones against its own limit
+# Volatile functions that leave no trace, so that a statement with them may run twice.
+_REPEATABLE = frozenset({"gen_random_uuid", "uuid_generate_v4", "clock_timestamp", "timeofday"})
+
+
+class NeedsSession(Exception):
+    """The statement asks for more than an Attempt has."""
+
+
+def needs_session(part: plan.Part) -> bool:
+    """Whether computing it may have an effect, wait, or read more than rows of tables."""
+    traits = facts(part).traits
+    return bool(traits & (ROUTINE | ELSEWHERE)) or (bool(traits & VOLATILE) and any(
+        isinstance(call, plan.Call) and call.name not in _REPEATABLE
+        and volatility_of(call.name, call.arguments) is Volatility.VOLATILE for call in walk(part)))
+
+
+class Attempt:
+    """One run of a fast change. `open_rows`: those of the explicit transaction, if there is one."""
+
+    __slots__ = ("_now", "caller", "catalog", "core", "open_rows", "scope", "trigger_depth")
+    cancellation = session_user = statement_started = None
+
+    def __init__(self, caller: SessionState, catalog: Catalog, core: TransactionCore, open_rows: RowTransaction | None
+                 ) -> None:
+        self.caller, self.catalog, self.core, self.open_rows = caller, catalog, core, open_rows
+        self.scope, self.trigger_depth = caller.scope, caller.trigger_depth
+        self._now: datetime.datetime | None = None
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise NeedsSession(name)
+
+    # ---------------------------------------------------------------- as a context
+
+    @property
+    def now(self) -> datetime.datetime:
+        if self._now is None:
+            self._now = self.caller.engine.tables.clock() if self.open_rows is None else self.open_rows.now
+        return self._now
+
+    @property
+    def search_path(self) -> tuple[str, ...]:
+        return self.scope[0]
+
+    @property
+    def timezone(self) -> str:
+        return self.scope[1]
+
+    @property
+    def zone(self) -> datetime.tzinfo:
+        return zone_named(self.scope[1])
+
+    @property
+    def user(self) -> str:
+        return self.caller.user
+
+    @property
+    def database(self) -> str:
+        return self.caller.name
+
+    @property
+    def configuration(self) -> Configuration | None:
+        return self.caller.configuration
+
+    @property
+    def routines(self) -> Attempt:
+        return self
+
+    def check(self) -> None:
+        """Such a statement is too short to be cancelled."""
+
+    # ---------------------------------------------------------------- for triggers
+
+    def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Row | None:
+        """See row_triggers.Routines."""
+        if self.trigger_depth >= MAX_DEPTH:
+            raise NeedsSession
+        self.trigger_depth += 1
+        returned: Row | None = cast("CallingSession", self.caller).frontend("sql").fire(
+            table, trigger, operation, new, old, self)
+        self.trigger_depth -= 1
+        return returned
+
+    def use(self, relations: frozenset[int], fences: tuple[bytes, ...]) -> None:
+        """Makes the commit fail if the definition of one of the relations has changed by then."""
+        if self.open_rows is None:
+            fence(self.core, fences)
+        elif not relations <= self.open_rows.fenced:
+            self.open_rows.fence_all(relations, writes=True)
