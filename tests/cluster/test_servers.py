@@ -24,6 +24,7 @@ from phantomdb.core.errors import InvalidArgument, NodeFolder
 from phantomdb.core.roles import Role
 from phantomdb.server.cluster import home as homes
 from phantomdb.server.keys import add
+from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.gate import public_of
 
 CLIENTS = 6
@@ -196,3 +197,14 @@ def test_without_lease_reads_the_leader_asks_a_majority_for_each_read(tmp_path: 
         for node in others:
             node.close()
         first.kill()
+
+
+def test_puts_take_the_fast_path_of_a_leader(nodes: list[Nearby]) -> None:
+    """It needs no thread for a commit, and a sixth of the processor's time. Not only in its first term."""
+    for leader in (2, 1):
+        eventually(partial(ask, nodes_at(nodes[0].address), "transfer", leader))
+    with phantomdb.connect(f"phantomdb://{nodes[0].address}") as db, mock.patch.object(
+            Calls, "call_kv", autospec=True, side_effect=Calls.call_kv) as general_path:
+        for number in range(100):
+            db.kv.put(b"%d" % number, b"value")
+    assert general_path.call_count < 50, "only while the lease has lapsed"

@@ -15,6 +15,7 @@ from libc.time cimport time
 
 from phantomdb.core._ext.storage.engine cimport Engine, Validation
 from phantomdb.core._ext.storage.keyspace cimport Payload, payload_add, read_key
+from phantomdb.core._ext.storage.platform cimport load_u64
 from phantomdb.core._ext.storage.status cimport BUSY, CONFLICT, raise_status
 from phantomdb.core._ext.storage.transaction cimport TransactionCore
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
@@ -81,6 +82,7 @@ cdef class QuickChanges:
         cdef uint64_t index = 0, end_lsn = 0
         cdef int status
         validation.since, validation.reads, validation.written_keys, validation.own = 0, NULL, False, NULL
+        validation.term = load_u64(&self.engine.quorum.term) if self.engine.quorum != NULL else 0
         with nogil:
             status = self.engine.commit(self.payload.data, self.payload.size, &validation, False, &index, &end_lsn)
         if self.payload.capacity > KEPT_BYTES:
