@@ -58,6 +58,9 @@ class OutgoingCheckpoints:
 
     def checkpoint(self) -> Checkpoint | None:
         with self._mutex:
+            start = self._store.tree.log_start
+            if self._checkpoint is not None and start is not None and self._checkpoint.section.last < start.index:
+                self._expire()                                   # no log continues it; asking would keep it for ever
             if self._checkpoint is not None:
                 self._asked = time.monotonic()
                 return self._checkpoint
@@ -70,7 +73,10 @@ class OutgoingCheckpoints:
         """Let a checkpoint that ends before this entry expire now; the next request makes a new one."""
         with self._mutex:
             if (kept := self._checkpoint) is not None and (kept.section.term, kept.section.last) < (term, index):
-                self._checkpoint, self._asked = None, float("-inf")
+                self._expire()
+
+    def _expire(self) -> None:
+        self._checkpoint, self._asked = None, float("-inf")
 
     def _make(self) -> None:
         try:

@@ -136,3 +136,21 @@ def test_a_sender_writes_no_other_files(name: str) -> None:
         IncomingCheckpoint(node.disk_files, "/db").begin(
             Checkpoint("a", Section(1, 1, node.log.sections()[0].members, 1), (File(name, 1),)))
     node.close()
+
+
+def test_a_checkpoint_that_the_log_has_left_behind_is_made_anew() -> None:
+    """Else a node would fetch it, be behind again, and keep it from expiring by asking for it, for ever."""
+    leader = Node(log_kept_bytes=0)
+    leader.lead(4)
+    departures, arrival = OutgoingCheckpoints(leader.db.store), IncomingCheckpoint(old_follower().disk_files, "/db")
+    leader.write((b"a", b"1"))
+    leader.commit()
+    first = fetch(departures, arrival)
+    assert first is not None
+    while leader.log.start <= first.section.last:
+        leader.write(*((b"%d" % number, b"x" * 400) for number in range(100)))
+        leader.commit()
+        leader.db.flush()
+    second = fetch(departures, arrival)
+    assert second is not None and second.section.last >= leader.log.start
+    leader.close()
