@@ -79,6 +79,7 @@ class Connection(Holder, Protocol):
     message_bytes_max: int
 
     def admit(self) -> None: ...
+    def hang_up(self) -> None: ...
 
 
 class Calls(SessionCalls):
@@ -99,6 +100,7 @@ class Calls(SessionCalls):
         self._snapshots: dict[int, Snapshot] = {}
         self._numbers = itertools.count(1)
         self._identity: bytes | None = None                  # of a session that another connection may resume
+        self._forget_term: Callable[[], object] | None = None            # set once a leader has let it in
         self._quick = QuickCalls(self, peer.quick, server.changes, peer)
         self._by_name: dict[str, Callable[..., Answer]] = {
             name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")}
@@ -131,7 +133,9 @@ class Calls(SessionCalls):
             self._reads_anywhere = arguments[0].get("read") == "nearest"
             self._max_staleness_s = float(arguments[0].get("max_staleness_s") or 0)
         if home is not None and name != "cluster":
-            home.require(reads_anywhere=self._reads_anywhere, max_staleness_s=self._max_staleness_s)
+            term = home.require(reads_anywhere=self._reads_anywhere, max_staleness_s=self._max_staleness_s)
+            if term is not None and self._forget_term is None:
+                self._forget_term = term.watch(self._end_with_term)
         try:
             if self.receipts is not None and name in _CHANGING:
                 return self.receipts.run(number, lambda: self._called(name, call, arguments), self.failed)
@@ -171,10 +175,18 @@ class Calls(SessionCalls):
             stream.close()
         self._interruption.cancel()
 
+    def _end_with_term(self) -> None:
+        """A session ends with its leader's term, as if the server had died: every client knows what is lost then, and
+        asks the next leader for the receipts of its calls. No answer may get out first."""
+        self._peer.hang_up()
+        self._interruption.cancel()
+
     def close(self) -> None:
         """Close everything, in reverse order of the lines below. An error is raised only after all steps have run."""
         with contextlib.ExitStack() as ends:
             ends.callback(self.client.set_in_transaction, False)
+            if self._forget_term is not None:
+                ends.callback(self._forget_term)
             if self._identity is not None:
                 ends.callback(self._server.sessions.leave, self._identity, self._peer)
             if self._session is not None:
