@@ -128,11 +128,6 @@ def _read_binary(payload: bytes) -> Binary:
     return Binary(payload[1:], payload[0])
 
 
-def _own(value: object) -> object:
-    """A number, moment or array of NumPy, pandas or Arrow as a value of Python."""
-    return own_value(value) if type(value).__module__.partition(".")[0] in ("numpy", "pandas", "pyarrow") else value
-
-
 _objects.register_document_classes(
     {ObjectId: lambda value: (Kind.OBJECT_ID, value.binary), Regex: _write_regex, re.Pattern: _write_regex,
      MinKey: lambda _: (Kind.MIN_KEY, b""), MaxKey: lambda _: (Kind.MAX_KEY, b""), Binary: _write_binary,
@@ -141,7 +136,7 @@ _objects.register_document_classes(
     {Kind.OBJECT_ID: _sized(12, ObjectId), Kind.REGEX: _read_regex, Kind.MIN_KEY: _sized(0, lambda _: MinKey()),
      Kind.MAX_KEY: _sized(0, lambda _: MaxKey()), Kind.BSON_TIMESTAMP: _sized(8, _read_timestamp),
      Kind.INT: Int64, Kind.BINARY: _read_binary, Kind.CODE: lambda payload: Code(_text(payload)),
-     Kind.DECIMAL: lambda text: Decimal128(DECIMAL_CONTEXT.create_decimal(text))}, InvalidDocument, _own)
+     Kind.DECIMAL: lambda text: Decimal128(DECIMAL_CONTEXT.create_decimal(text))}, InvalidDocument, own_value)
 
 
 def encode(value: object) -> bytes:
@@ -309,7 +304,7 @@ def _other_key(value: Any) -> tuple[Any, ...]:
         case Interval():
             days = (value.months * 30 + value.days) * 86_400_000_000 + value.microseconds
             return (_INTERVAL, days, value.months, value.days)
-    if type(known := _own(value)) is not type(value):
+    if type(known := own_value(value)) is not type(value):
         return order_key(known)
     raise InvalidDocument(f"a document cannot hold {type(value).__name__} ({value!r:.80})")
 

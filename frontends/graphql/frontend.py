@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 import msgspec
 from graphql import GraphQLError
@@ -21,6 +21,7 @@ from phantomdb.core._ext.wire.json_writer import ObjectShape, ValueShape
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.query.live import BoundQuery, LiveQuery
 from phantomdb.core.query.session import StalePlan
+from phantomdb.core.query.values.parameters import own_values
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
 from phantomdb.frontends.graphql.compiler import Run
@@ -143,6 +144,7 @@ class GraphqlSession:
         is_new = False
         while True:
             try:
+                variables = cast("Mapping[str, Any]", own_values(variables)) if variables else variables
                 cached = self._cache.of(self.session, self.limits, is_new=is_new)
                 document = self._cache.text_of(text, extensions, self.limits)
                 lifted = _lift(cached, document, variables or {}, operation_name)

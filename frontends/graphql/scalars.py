@@ -70,7 +70,7 @@ def _scalar(name: str, type_: Type, description: str, classes: tuple[type, ...],
     def from_value(value: Any) -> Any:
         if isinstance(value, str):
             return from_text(value)
-        if isinstance(value, classes) and not isinstance(value, bool):
+        if isinstance(value, classes) and not isinstance(value, bool) and _fits(value, type_):
             return value
         if from_number and isinstance(value, int | float | Decimal) and not isinstance(value, bool):
             return from_text(str(value))
@@ -82,6 +82,13 @@ def _scalar(name: str, type_: Type, description: str, classes: tuple[type, ...],
         raise GraphQLError(f"{name} cannot represent a {node.kind.removesuffix('_value')} here", node)
 
     return scalar_type(name, from_value, from_literal, description, url)
+
+
+def _fits(value: object, type_: Type) -> bool:
+    """Python's ints have no limit, and its datetimes are dates."""
+    if isinstance(value, int):
+        return -1 << 63 <= value < 1 << 63
+    return type_ is not DATE or not isinstance(value, datetime.datetime)
 
 
 def _read_base64(value: Any) -> bytes:

@@ -11,7 +11,7 @@
     9  a larger whole number  its text
     10 ObjectId               12 bytes
     11 other BSON types       BSON of {"": value}
-    12 an object of PyMongo   [class, {argument: value}]
+    12 an object of PyMongo   [class, {argument: value}]; also a set
 
 Days and microseconds count from 1970-01-01; numbers are big-endian.
 """
@@ -19,7 +19,7 @@ from __future__ import annotations
 
 import datetime
 import struct
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Set
 from decimal import Decimal
 from typing import Any
 from uuid import UUID
@@ -28,19 +28,21 @@ from phantomdb.core.errors import CorruptionError
 from phantomdb.core.query.errors import DatetimeOutOfRange
 from phantomdb.core.query.values.infinite import infinite
 from phantomdb.core.query.values.moments import is_infinite
-from phantomdb.core.query.values.parameters import foreign
+from phantomdb.core.query.values.parameters import foreign, own_value
 from phantomdb.core.values import JSON_NULL, Interval, JsonNull
 from phantomdb.protocol._ext.messagepack import Codec, Extension
 from phantomdb.protocol.errors import NotSendable
 
 DECIMAL, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, UUID_BYTES, NULL_OF_JSON, LARGE_INT, OBJECT_ID, BSON, OBJECT = \
     range(1, 13)
+STANDARD_TIMESTAMP = -1
 _EPOCH = datetime.datetime(1970, 1, 1)
 _EPOCH_UTC = _EPOCH.replace(tzinfo=datetime.UTC)
 _FIRST_DAY = _EPOCH.toordinal()
 _MICROSECOND = datetime.timedelta(microseconds=1)
 _LAST_32, _LAST_64 = (1 << 31) - 1, (1 << 63) - 1       # infinity
 _FIRST, _LAST = ((limit - _EPOCH) // _MICROSECOND for limit in (datetime.datetime.min, datetime.datetime.max))
+_SET = "set"
 _CHANGE = {"filter": "_filter", "collation": "_collation", "hint": "_hint"}
 _UPDATE = {**_CHANGE, "update": "_doc", "upsert": "_upsert", "array_filters": "_array_filters"}
 _RESULT = {"raw_result": "raw_result", "acknowledged": "acknowledged"}
@@ -63,26 +65,21 @@ def _extension(value: Any) -> Any:
     if value.__class__ is int:
         return Extension(LARGE_INT, str(value).encode())
     pack = _PACKED.get(value.__class__)
-    if pack is not None:
+    if pack is not None and not (pack is _time and value.tzinfo):
         return Extension(*pack(value))
-    if isinstance(value, tuple) and not isinstance(value, Interval):
-        return list(value)
-    if isinstance(value, bytearray | memoryview):
-        return bytes(value)
     if isinstance(value, datetime.date) and is_infinite(value):
         return Extension(*_endless(value))
     if (name := value.__class__.__name__) in _OBJECTS and value.__class__.__module__.startswith("pymongo."):
         return Extension(OBJECT, packed([name, {
             argument: member for argument, attribute in _OBJECTS[name][1].items()
             if (member := getattr(value, attribute, None)) is not None or argument == "inserted_id"}]))
+    own = own_value(value)
+    if own.__class__ is not value.__class__:
+        return own
     if value.__class__.__module__.startswith("bson.") or value.__class__.__name__ == "Pattern":
         return _bson(value)
-    plain: dict[type, Callable[[Any], Any]] = {int: int, float: float, str: str, Mapping: dict, list: list}
-    for kind, make in plain.items():
-        if isinstance(value, kind):                          # a subclass, such as NumPy's float
-            return make(value)
-    if hasattr(value, "item") and hasattr(value, "dtype"):
-        return value.item()                                  # a NumPy scalar
+    if isinstance(value, Set):
+        return Extension(OBJECT, packed([_SET, {"items": list(value)}]))
     raise NotSendable(foreign(value))
 
 
@@ -155,6 +152,12 @@ def _value(code: int, data: bytes) -> Any:
         raise CorruptionError(f"a message has a damaged value of type {code}: {error}") from None
 
 
+def _read_standard_timestamp(data: bytes) -> datetime.datetime:
+    """MessagePack's own type, which the libraries of many languages send for a moment."""
+    import msgpack
+    return _EPOCH_UTC + msgpack.Timestamp.from_bytes(data).to_unix_nano() // 1000 * _MICROSECOND
+
+
 def _read_bson(data: bytes) -> Any:
     import bson
     return bson.decode(data)[""]
@@ -168,6 +171,8 @@ def _read_object_id(data: bytes) -> Any:
 def _read_object(data: bytes) -> Any:
     from importlib import import_module
     name, arguments = _of_object.unpack(data)
+    if name == _SET:
+        return set(arguments["items"])
     class_ = getattr(import_module(f"pymongo.{_OBJECTS[name][0]}"), name)
     if name == "IndexModel":
         document = arguments["keys"]
@@ -183,7 +188,7 @@ _READ: dict[int, Callable[[bytes], Any]] = {
     INTERVAL: lambda data: Interval(*struct.unpack(">iiq", data)),
     UUID_BYTES: lambda data: UUID(bytes=data), NULL_OF_JSON: lambda _: JSON_NULL,
     LARGE_INT: lambda data: int(data.decode("ascii")), OBJECT_ID: _read_object_id, BSON: _read_bson,
-    OBJECT: _read_object}
+    OBJECT: _read_object, STANDARD_TIMESTAMP: _read_standard_timestamp}
 
 
 def _value_of_object(code: int, data: bytes) -> Any:

@@ -12,9 +12,8 @@ import fcntl
 import os
 import time
 import weakref
-from errno import EEXIST
 
-from libc.errno cimport ENOENT, errno
+from libc.errno cimport EEXIST, ENOENT, errno
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stdlib cimport calloc, free

@@ -10,6 +10,7 @@ flexible tables are all documents. An int of more than 64 bits is stored as a de
 A long of BSON that would fit 32 bits is an int with all 8 bytes. Whoever does not care reads it like any other int.
 """
 import decimal as _decimal
+from datetime import datetime as _datetime_class
 
 from libc.stdint cimport int64_t, uint8_t, uint16_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -31,6 +32,7 @@ from .scalars cimport (BSON_TIMESTAMP_BYTES, Buffer, DECIMAL_NEGATIVE, VALUE_ARR
                        is_utf8, moment_text, number_parse, number_text)
 
 cdef object _Decimal = _decimal.Decimal
+cdef object _datetime = _datetime_class
 
 cdef enum:
     STACK_BYTES = 1024
@@ -209,6 +211,9 @@ cdef int put_member(object name, object item, size_t start, Buffer *out, Buffer 
 cdef int put_value(object value, Buffer *out, Buffer *ends, int depth, bint is_bson) except -1:
     cdef int kind = scalar_kind(value)
     cdef size_t start, ends_start
+    if kind in (VALUE_TIMESTAMP, VALUE_DECIMAL) and type(value) is not _datetime and type(value) is not _Decimal:
+        value = own_value(value)                         # pandas' NaT is a datetime; a subclass may print otherwise
+        kind = scalar_kind(value)
     if kind >= 0:
         if kind == VALUE_DECIMAL and isinstance(value, int):             # over 64 bits
             if is_bson:

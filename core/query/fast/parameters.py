@@ -65,7 +65,7 @@ def _free_places(part: object) -> list[plan.Expression]:
 def _rule(type_: Type, is_free: bool) -> Rule:
     if type_.kind not in _TOLD_BY_CLASS:
         return _Nothing, is_free, 0, None, _taker(type_, is_free)
-    has_zone = None if type_.kind not in (Kind.TIMESTAMP, Kind.TIMESTAMPTZ) else type_.kind is Kind.TIMESTAMPTZ
+    has_zone = {Kind.TIME: False, Kind.TIMESTAMP: False, Kind.TIMESTAMPTZ: True}.get(type_.kind)
     return (class_of(type_.kind) or type(None), is_free, 32 if type_.bits == 32 else 64, has_zone,
             _taker(type_, is_free) if type_.kind in (Kind.INTERVAL, Kind.BYTES) else None)
 

@@ -1,16 +1,18 @@
-"""Converts parameters to the values that plans take. Those of NumPy, pandas and Arrow become Python's own types first;
-this loads none of the libraries, since a class names its module."""
+"""Converts parameters to the values that plans take. Those of NumPy, pandas and Arrow, addresses, and subclasses such
+as enums become Python's own types first, as they do in documents, GraphQL's variables and the clients' protocol. This
+loads none of the libraries, since a class names its module."""
 from __future__ import annotations
 
 import datetime
+from collections import UserString
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from typing import Any
 
 from phantomdb.core.query.errors import DatetimeOutOfRange, StatementTooComplex
-from phantomdb.core.values import Interval
+from phantomdb.core.values import Interval, uuid_class
 
-_OWN = frozenset({None.__class__, bool, int, float, str, bytes, Decimal, dict, datetime.date, datetime.timedelta})
+_OWN = frozenset({None.__class__, bool, int, float, str, bytes, Decimal, datetime.date, datetime.timedelta})
 
 Parameters = Sequence[Any] | Mapping[str, Any]
 
@@ -29,10 +31,17 @@ def own_values(parameters: Parameters) -> Parameters:
 
 
 def own_value(value: Any) -> Any:
-    """`value` as one of Python's own types; a value of an unknown class is returned unchanged."""
-    if type(value) in (list, tuple):
+    """`value` as one of Python's own types, at any depth; a value of an unknown class is returned unchanged."""
+    kind = type(value)
+    if kind in _OWN:
+        return value
+    if kind is list or kind is tuple:
         return value if _OWN.issuperset(map(type, value)) else [own_value(item) for item in value]
-    match type(value).__module__.partition(".")[0]:
+    if kind is dict:
+        if _OWN.issuperset(map(type, value.values())) and _OWN.issuperset(map(type, value)):
+            return value
+        return {own_value(name): own_value(item) for name, item in value.items()}
+    match kind.__module__.partition(".")[0]:
         case "datetime":
             return _of_datetime(value)
         case "numpy":
@@ -42,8 +51,43 @@ def own_value(value: Any) -> Any:
         case "ipaddress":
             return str(value)
         case "pyarrow":
-            return value.as_py() if hasattr(value, "as_py") else value.to_pylist()
-    return value
+            return own_value(value.as_py() if hasattr(value, "as_py") else value.to_pylist())
+        case "phantomdb" | "uuid":
+            return value
+        case "bson" if not isinstance(value, Mapping):       # documents tell these from their base classes
+            return value
+    return _of_subclass(value)
+
+
+def _of_subclass(value: Any) -> Any:
+    """By the methods of the base class: str() of an enum is its name."""
+    match value:
+        case str():
+            return str.__str__(value)
+        case int():
+            return int.__index__(value)
+        case float():
+            return float.__float__(value)
+        case bytes() | bytearray() | memoryview():
+            return bytes(memoryview(value))
+        case Decimal():
+            return Decimal(value)
+        case datetime.datetime():
+            return _of_datetime(datetime.datetime.combine(value.date(), value.timetz()))
+        case datetime.date():
+            return datetime.date(value.year, value.month, value.day)
+        case datetime.time():
+            return _of_datetime(datetime.time(value.hour, value.minute, value.second, value.microsecond, value.tzinfo))
+        case datetime.timedelta():
+            return datetime.timedelta.__pos__(value)
+        case UserString():
+            return value.data
+        case Sequence():
+            return own_value(list(value))
+        case Mapping():
+            return own_value(dict(value))
+    uuids = uuid_class()
+    return uuids(int=value.int) if uuids is not None and isinstance(value, uuids) else value
 
 
 def bound_value(value: Any) -> Any:
@@ -83,14 +127,13 @@ def foreign(value: Any) -> str:
 
 
 def _of_datetime(value: Any) -> Any:
-    """A time with a zone becomes a text, which the statement converts to the type it needs. DatetimeOutOfRange: the
-    moment is outside Python's years in UTC."""
+    """A time with a zone becomes a text, which the statement converts to the type it needs; a moment with one is
+    given in UTC. DatetimeOutOfRange: there it is outside Python's years."""
     if type(value) is datetime.time:
         return value.isoformat() if value.tzinfo else value
-    if type(value) is datetime.datetime and value.tzinfo is not None and value.year in (datetime.MINYEAR,
-                                                                                        datetime.MAXYEAR):
+    if type(value) is datetime.datetime and value.tzinfo is not None:
         try:
-            value.astimezone(datetime.UTC)
+            return value.astimezone(datetime.UTC)
         except OverflowError:
             raise DatetimeOutOfRange(f'timestamp out of range: "{value}"') from None
     return value
@@ -98,6 +141,8 @@ def _of_datetime(value: Any) -> Any:
 
 def _of_numpy(value: Any) -> Any:
     """Converts a number, a moment, a span or an array of them. NaT is None."""
+    if not hasattr(value, "tolist"):
+        return value
     if value.dtype.kind in "Mm" and value.dtype.name.endswith(("[ns]", "[ps]", "[fs]", "[as]")):
         value = value.astype(f"{value.dtype.kind}8[us]")     # Python has no unit below a microsecond
     return own_value(value.tolist()) if value.dtype.kind == "O" else value.tolist()
