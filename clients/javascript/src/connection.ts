@@ -1,25 +1,25 @@
 import { randomBytes } from "node:crypto";
+import { lookup } from "node:dns/promises";
 
 import { curveKeyPair, Dealer } from "zeromq";
 
-import { PhantomError } from "./errors.js";
+import { isLost, lost, PhantomError } from "./errors.js";
+import type { Server, Target } from "./target.js";
 import { decode, encode } from "./values.js";
 
-const VERSION = 1; // of the protocol
+const VERSION = 2; // of the protocol
 const CONNECT_MS = 10_000;
+const PING_MS = 250, PONG_MS = 750;
 
 export interface CallOptions {
   /** Stops the call on the server; its promise is rejected with `statement_cancelled`. */
   signal?: AbortSignal;
 }
 
-/** A server's address, and the credentials for it. */
-export interface Target {
-  address: string;
-  key: string;
-  database: string;
-  /** Its public key, for an encrypted connection. */
-  server?: Buffer | undefined;
+/** What a server says of itself. `nodes` and `address` come from the nodes of a cluster. */
+export interface About {
+  nodes?: [string, string | null][];
+  address?: string;
 }
 
 interface Waiting {
@@ -33,40 +33,59 @@ export class Connection {
   readonly texts = new Map<string, { number: number; names: string[] }>(); // statements that the server knows
   isOpen = true;
   state = 0; // 1: in a transaction that SQL has begun; 2: in one that has failed
+  /** Resolves when it has ended: with the reason, or with nothing if the client closed it. */
+  readonly ended: Promise<PhantomError | undefined>;
+  private end!: (reason: PhantomError | undefined) => void;
   private readonly socket: Dealer;
   private readonly waiting = new Map<number, Waiting>();
+  private sending = Promise.resolve();
 
-  private constructor(server: Buffer | undefined, readonly session: Buffer, public last: number) {
-    this.socket = new Dealer({ linger: 0, sendHighWaterMark: 0, receiveHighWaterMark: 0 });
-    if (server) {
-      const { publicKey, secretKey } = curveKeyPair();
-      Object.assign(this.socket, { curvePublicKey: publicKey, curveSecretKey: secretKey, curveServerKey: z85(server) });
+  /** To resume a lost connection, pass its `session` and the number of its `last` finished call. A `session` of null
+   * makes a probe, which only says hello, and is lost when the server is silent for a second. */
+  constructor(readonly server: Server, readonly session: Buffer | null = randomBytes(16), public last = 0) {
+    this.ended = new Promise((resolve) => { this.end = resolve; });
+    this.socket = new Dealer({
+      linger: 0, sendHighWaterMark: 0, receiveHighWaterMark: 0,
+      tcpKeepalive: 1, tcpKeepaliveIdle: 30, tcpKeepaliveInterval: 10, tcpKeepaliveCount: 3,
+      ...(session ? {} : { heartbeatInterval: PING_MS, heartbeatTimeout: PONG_MS }),
+    });
+    if (server.key) {
+      const { publicKey: curvePublicKey, secretKey: curveSecretKey } = curveKeyPair();
+      Object.assign(this.socket, { curvePublicKey, curveSecretKey, curveServerKey: z85(server.key) });
     }
   }
 
-  /** To resume a lost connection, pass its `session` and the number of its `last` finished call. */
-  static async to(
-    { address, key, database, server }: Target, session: Buffer = randomBytes(16), last = 0,
-  ): Promise<Connection> {
-    const connection = new Connection(server, session, last);
-    const timer = setTimeout(() => connection.lose(`${address} does not answer`), CONNECT_MS);
+  async hello({ key, database }: Target): Promise<About> {
+    const timer = setTimeout(() => this.lose(lost(`${this.server.name} does not answer`)), CONNECT_MS);
     try {
-      connection.socket.connect(address);
-      void connection.watch(address);
-      void connection.read();
-      await connection.ask(0, "hello", [{ version: VERSION, key, database, session }]);
+      const endpoint = await Promise.race([endpointOf(this.server), this.ended]);
+      if (typeof endpoint !== "string" || !this.isOpen) throw await this.ended ?? lost("the connection is closed");
+      for (const task of [this.watch(), this.read()]) task.catch((error) => this.lose(lost(String(error))));
+      this.socket.ipv6 = endpoint.startsWith("tcp://[");
+      this.socket.connect(endpoint);
+      const greeting = { version: VERSION, key, database, ...(this.session && { session: this.session }) };
+      return (await this.ask(0, "hello", [greeting]))[1] as About;
     } catch (error) {
-      connection.close();
+      if (isLost(error)) this.lose(error as PhantomError);
+      else this.close();
       throw error;
     } finally {
       clearTimeout(timer);
     }
-    return connection;
   }
 
   /** The answer without its number: a status and its fields. */
   call(name: string, parts: unknown[], options?: CallOptions): Promise<unknown[]> {
     return this.ask(++this.last, name, parts, options);
+  }
+
+  /** A call that only tidies up, and so is done when the connection is lost. */
+  async release(name: string, parts: unknown[]): Promise<void> {
+    try {
+      if (this.isOpen) await this.call(name, parts);
+    } catch (error) {
+      if (!isLost(error)) throw error;
+    }
   }
 
   private async ask(
@@ -75,52 +94,83 @@ export class Connection {
     signal?.throwIfAborted();
     const message = encode([number, name, ...parts]);
     if (!this.isOpen) throw lost("the connection is closed");
-    const answer = new Promise<unknown[]>((resolve, reject) => this.waiting.set(number, { resolve, reject }));
-    const cancel = () => void this.socket.send(encode([0, "cancel", number]));
+    const cancel = () => this.send(encode([0, "cancel", number]));
     signal?.addEventListener("abort", cancel, { once: true });
     try {
-      await this.socket.send(message);
-      return await answer;
+      return await new Promise<unknown[]>((resolve, reject) => {
+        this.waiting.set(number, { resolve, reject });
+        this.send(message);
+      });
     } finally {
       signal?.removeEventListener("abort", cancel);
     }
   }
 
-  close(): void {
-    this.lose("the connection is closed");
+  /** One message at a time, since a socket refuses a second meanwhile. */
+  private send(message: Uint8Array): void {
+    this.sending = this.sending.then(() => this.socket.send(message)).catch((error) => this.lose(lost(String(error))));
   }
 
-  private lose(reason: string): void {
+  close(): void {
+    this.lose(undefined);
+  }
+
+  lose(reason: PhantomError | undefined): void {
     if (!this.isOpen) return;
     this.isOpen = false;
     this.socket.close();
-    for (const { reject } of this.waiting.values()) reject(lost(reason));
+    this.end(reason);
+    for (const { reject } of this.waiting.values()) reject(reason ?? lost("the connection is closed"));
     this.waiting.clear();
   }
 
   private async read(): Promise<void> {
     for await (const [body] of this.socket) {
-      const [number, ...answer] = decode(body!) as [number, ...unknown[]];
-      const waiting = this.waiting.get(number);
-      this.waiting.delete(number);
-      if (answer[0] === "error") {
-        const error = answer[1] as PhantomError & { state?: number };
-        this.state = (error.state ?? 0) & 3;
-        waiting?.reject(new PhantomError(error));
-      } else {
-        if (answer[0] === "rows") this.state = (answer[8] as number) & 3;
-        waiting?.resolve(answer);
+      const [oldest] = this.waiting.keys(); // calls are answered in order
+      try {
+        const [number, ...answer] = decode(body!) as [number, ...unknown[]];
+        this.take(number, answer);
+      } catch (error) {
+        const message = `the answer cannot be read: ${(error as Error).message}`;
+        this.waiting.get(oldest!)?.reject(new PhantomError({ code: "unreadable_answer", message }));
+        this.waiting.delete(oldest!);
       }
     }
   }
 
-  private async watch(address: string): Promise<void> {
-    for await (const event of this.socket.events) {
-      if (event.type === "handshake:error:auth") this.lose(`${address} has a different key from ?server=`);
-      if (event.type === "disconnect") this.lose("the server has closed the connection");
-      if (event.type === "connect:retry") this.lose(`${address} does not answer`);
+  private take(number: number, answer: unknown[]): void {
+    if (answer[0] === "error") {
+      const fields = answer[1] as PhantomError & { state?: number };
+      // The leader has changed. The next one knows whether the call took effect, as after a lost connection.
+      if (fields.code === "not_leader" || fields.code === "commit_unknown") {
+        return this.lose(lost(fields.message, new PhantomError(fields)));
+      }
+      this.state = (fields.state ?? 0) & 3;
+      this.waiting.get(number)?.reject(new PhantomError(fields));
+    } else {
+      if (answer[0] === "rows") this.state = (answer[8] as number) & 3;
+      this.waiting.get(number)?.resolve(answer);
+    }
+    this.waiting.delete(number);
+  }
+
+  private async watch(): Promise<void> {
+    const { name } = this.server;
+    for await (const { type } of this.socket.events) {
+      if (type === "handshake:error:auth") this.lose(lost(`${name} has a different key from ?server=`));
+      if (type === "disconnect") this.lose(lost("the server has closed the connection"));
+      if (type === "connect:retry") this.lose(lost(`${name} does not answer`));
     }
   }
+}
+
+/** Names are resolved here: libzmq would do it in its only thread, and hold up all connections. */
+async function endpointOf({ name, host, port }: Server): Promise<string> {
+  if (host === undefined) return `ipc://${name}`;
+  const found = await lookup(host, { all: true }).catch(() => []);
+  const { address, family } = found.find((one) => one.family === 4) ?? found[0] ?? {};
+  if (address === undefined) throw lost(`there is no host ${host}`);
+  return `tcp://${family === 6 ? `[${address}]` : address}:${port}`;
 }
 
 const Z85 = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-:+=^!/*?&<>()[]{}@%$#";
@@ -132,12 +182,4 @@ function z85(key: Buffer): string {
     for (let unit = 85 ** 4; unit >= 1; unit /= 85) text += Z85[Math.floor(key.readUInt32BE(at) / unit) % 85];
   }
   return text;
-}
-
-export function isLost(error: unknown): boolean {
-  return error instanceof PhantomError && error.code === "connection_lost";
-}
-
-function lost(message: string): PhantomError {
-  return new PhantomError({ message, code: "connection_lost", retry: true } as PhantomError);
 }

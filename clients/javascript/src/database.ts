@@ -1,12 +1,12 @@
 import { createHash } from "node:crypto";
 
-import { isLost, type Connection } from "./connection.js";
-import type { PhantomError } from "./errors.js";
+import type { Connection } from "./connection.js";
+import { isLost, type PhantomError } from "./errors.js";
 import { Pool } from "./pool.js";
 import { Speaker, type Parameters, type Row } from "./speaker.js";
 import { changes, documentEvents, live, type LiveUpdate, type RowBatch, type Subscription } from "./subscriptions.js";
+import { targetOf } from "./target.js";
 
-const PORT = 8643;
 const RUN_MS = 30_000;
 const HOLD_MS = 1000;
 const TURNS = 1000; // calls that take turns after a conflict; then a function runs without again
@@ -17,27 +17,17 @@ export interface TransactionOptions {
   timeoutMs?: number;
 }
 
-/** A database that any number of programs use at a time. `target`: the address of a server,
- *  phantomdb://[KEY@]host[:port][/name][?server=KEY], or a folder that a program of this machine shares now. */
+/** A database that any number of programs use at a time. `target`: the address of its servers,
+ * phantomdb://[KEY@]host[:port][,host...][/name][?server=KEY], or a folder that programs here share now. */
 export async function connect(target: string): Promise<Database> {
-  const pool = poolOf(target);
-  pool.giveBack(await pool.take()); // errors are thrown here
-  return new Database(pool);
-}
-
-function poolOf(target: string): Pool {
-  if (!target.includes("://")) return new Pool({ address: `ipc://${target}/node.sock`, key: "", database: "main" });
-  const url = new URL(target);
-  const { server, ...others } = Object.fromEntries(url.searchParams);
-  if (url.protocol !== "phantomdb:" || !url.hostname || Object.keys(others).length) {
-    throw new TypeError(`${target} is not a server's address: phantomdb://[KEY@]host[:port][/name][?server=KEY]`);
+  const pool = new Pool(targetOf(target));
+  try {
+    pool.giveBack(await pool.take());
+  } catch (error) {
+    pool.close();
+    throw error;
   }
-  return new Pool({
-    address: `tcp://${url.hostname}:${url.port || PORT}`,
-    key: decodeURIComponent(url.username),
-    database: url.pathname.replace(/^\/|\/$/g, "") || "main",
-    server: server === undefined ? undefined : Buffer.from(server, "base64url"),
-  });
+  return new Database(pool);
 }
 
 export class Database extends Speaker {
@@ -64,7 +54,7 @@ export class Database extends Speaker {
     for (;;) {
       const left = this.turns.get(name) ?? 0;
       if (left) this.turns.set(name, left - 1);
-      const connection = await this.pool.reach();
+      const connection = await this.pool.take();
       const txn = new Transaction(connection);
       const started = Date.now();
       let committed: { result: T } | undefined; // set once the commit is sent
@@ -78,10 +68,10 @@ export class Database extends Speaker {
         return result;
       } catch (error) {
         txn.end();
-        if (connection.isOpen) await connection.call("rollback", []);
-        const { code } = error as PhantomError;
+        const outcome = [connection.session, connection.last];
+        await connection.release("rollback", []);
+        const code = (error as PhantomError | undefined)?.code;
         if (isLost(error)) {
-          const outcome = [connection.session, connection.last];
           if (committed && (await this.use((other) => other.call("outcome", outcome)))[1] !== null) {
             return committed.result;
           }
@@ -148,7 +138,7 @@ export class Transaction extends Speaker {
     try {
       return await work();
     } catch (error) {
-      if (this.connection.isOpen) await this.connection.call("rollback_to", [mark]);
+      await this.connection.release("rollback_to", [mark]);
       throw error;
     }
   }

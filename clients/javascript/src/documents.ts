@@ -85,7 +85,7 @@ export class Cursor<D> implements AsyncIterable<D> {
       }
     } finally {
       if (rest !== null) {
-        if (connection.isOpen) await connection.call("forget", [rest]);
+        await connection.release("forget", [rest]);
         this.speaker.giveBack(connection);
       }
     }

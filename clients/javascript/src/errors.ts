@@ -20,3 +20,12 @@ export class PhantomError extends Error {
     Object.assign(this, fields);
   }
 }
+
+/** `cause`: the server's error, if it has said that it does not lead. */
+export function lost(message: string, cause?: PhantomError): PhantomError {
+  return new PhantomError({ message, code: "connection_lost", retry: true, ...(cause && { cause }) } as PhantomError);
+}
+
+export function isLost(error: unknown): boolean {
+  return error instanceof PhantomError && error.code === "connection_lost";
+}

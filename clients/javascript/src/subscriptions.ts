@@ -1,6 +1,6 @@
 /** Subscriptions: the client asks for the next item, and the server answers when there is one. So a slow client delays
  * no one, and its next item covers all that happened meanwhile. */
-import { isLost } from "./connection.js";
+import { isLost } from "./errors.js";
 import type { Pool } from "./pool.js";
 import { objectOf, type Row } from "./speaker.js";
 
@@ -32,16 +32,20 @@ export interface RowBatch {
 }
 
 /** Yields each item with the server's description of the subscription. After a lost connection it subscribes again with
- * `parts`, in which the caller records its position. */
-async function* subscribed(pool: Pool, kind: string, parts: unknown[]): AsyncGenerator<[any, any], void, void> {
+ * `parts`, in which `move` records each position that the server gives while there is no item. */
+async function* subscribed(
+  pool: Pool, kind: string, parts: unknown[], move?: (position: unknown) => void,
+): AsyncGenerator<[any, any], void, void> {
   for (let isOver = false; !isOver;) {
-    const connection = await pool.reach();
+    const connection = await pool.take();
     try {
       if (kind === "changes") parts[1] ??= (await connection.call("timestamp", []))[1];
       const [, number, about] = await connection.call("subscribe", [kind, ...parts]);
+      if (kind === "documents" && about !== null) move?.(about);
       while (!isOver) {
-        const [, item, isLast] = await connection.call("item", [number, WAIT_S]);
+        const [, item, isLast, position] = await connection.call("item", [number, WAIT_S]);
         if (item !== null) yield [item, about];
+        else if (position !== undefined && position !== null) move?.(position);
         isOver = isLast as boolean;
       }
     } catch (error) {
@@ -67,8 +71,9 @@ export async function* live<R>(pool: Pool, text: string, parameters: unknown): S
 
 export async function* changes(pool: Pool, tables: string[] | null, since: unknown): Subscription<RowBatch> {
   const parts = [tables, since];
-  for await (const [[timestamp, definitions, changed]] of subscribed(pool, "changes", parts)) {
-    parts[1] = timestamp;
+  const move = (timestamp: unknown): void => { parts[1] = timestamp; };
+  for await (const [[timestamp, definitions, changed]] of subscribed(pool, "changes", parts, move)) {
+    move(timestamp);
     yield {
       timestamp,
       changes: changed.map(([id, key, old, now]: [number, unknown[], unknown[] | null, unknown[] | null]) => {
@@ -84,9 +89,10 @@ export async function* changes(pool: Pool, tables: string[] | null, since: unkno
 export async function* documentEvents<D>(
   pool: Pool, collection: string | null, pipeline: Record<string, unknown>[], resumeAfter: unknown,
 ): Subscription<D> {
-  const parts = [collection, resumeAfter === undefined ? { pipeline } : { pipeline, resume_after: resumeAfter }];
-  for await (const [[event, token]] of subscribed(pool, "documents", parts)) {
-    parts[1] = { pipeline, resume_after: token };
+  const parts: unknown[] = [collection, { pipeline, ...(resumeAfter !== undefined && { resume_after: resumeAfter }) }];
+  const move = (token: unknown): void => { parts[1] = { pipeline, resume_after: token }; };
+  for await (const [[event, token]] of subscribed(pool, "documents", parts, move)) {
+    move(token);
     yield event;
   }
 }

@@ -6,6 +6,7 @@ import { Decoder, Encoder, ExtData } from "@msgpack/msgpack";
 
 const DECIMAL = 1, DATE = 2, TIME = 3, TIMESTAMP = 4, TIMESTAMPTZ = 5, INTERVAL = 6, UUID = 7, JSON_NULL = 8,
   LARGE_INT = 9, OBJECT_ID = 10, BSON = 11, OBJECT = 12;
+const DEPTH_MAX = 250; // above what documents may have
 const DAY_MS = 86_400_000;
 const REGEX_IN_BSON = 0x0b;
 
@@ -83,6 +84,7 @@ function timestampOf(microseconds: bigint): Timestamp {
 
 const extensions = {
   tryToEncode(value: unknown): ExtData | null {
+    if (value instanceof Promise) throw new TypeError("a Promise is not a value: await it");
     if (typeof value === "bigint") return new ExtData(LARGE_INT, Buffer.from(String(value)));
     if (value instanceof Date) {
       const rest = value instanceof Timestamp ? value.microseconds : 0;
@@ -135,23 +137,49 @@ const extensions = {
   },
 };
 
-const encoder = new Encoder({ extensionCodec: extensions });
+// The decoder refuses the key __proto__, which is ordinary data here. It gets a stand-in that no UTF-8 decodes to.
+const PROTO = "__proto__", STAND_IN = "\ud800";
+const keyDecoder = {
+  canBeCached: (length: number) => length === PROTO.length,
+  decode(bytes: Uint8Array, start: number, length: number): string {
+    const key = Buffer.from(bytes.buffer, bytes.byteOffset + start, length).toString();
+    return key === PROTO ? STAND_IN : key;
+  },
+};
+const encoder = new Encoder({ extensionCodec: extensions, maxDepth: DEPTH_MAX });
 const decoder = new Decoder({ extensionCodec: extensions, useBigInt64: true });
+const protoDecoder = new Decoder({ extensionCodec: extensions, useBigInt64: true, keyDecoder });
 
 export function encode(value: unknown): Uint8Array {
-  return encoder.encode(value);
+  return encoder.encode(plain(value));
+}
+
+/** The encoder would take a Map or a Set for an empty object, and an empty filter matches everything. */
+function plain(value: unknown): unknown {
+  if (value instanceof Map) return plain(Object.fromEntries(value));
+  if (Array.isArray(value) || value instanceof Set) return Array.from(value, plain);
+  if (!isObject(value) || !Object.values(value).some((item) => typeof item === "object")) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, plain(item)]));
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return value !== null && typeof value === "object" && [Object.prototype, null].includes(Object.getPrototypeOf(value));
 }
 
 /** Without the fields that are undefined, at any depth, as JSON.stringify() has it. Elsewhere undefined is null. */
 export function defined(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(defined);
-  if (value === null || typeof value !== "object" || Object.getPrototypeOf(value) !== Object.prototype) return value;
+  if (!isObject(value)) return value;
   return Object.fromEntries(
     Object.entries(value).filter(([, item]) => item !== undefined).map(([name, item]) => [name, defined(item)]));
 }
 
 export function decode(data: Uint8Array): unknown {
-  return exact(decoder.decode(data));
+  try {
+    return exact(decoder.decode(data));
+  } catch {
+    return exact(protoDecoder.decode(data));
+  }
 }
 
 /** The decoder turns every 64-bit integer into a bigint; those that a number holds exactly become numbers again. */
@@ -159,9 +187,11 @@ function exact(value: unknown): unknown {
   if (typeof value === "bigint") return BigInt.asIntN(54, value) === value ? Number(value) : value;
   if (Array.isArray(value)) {
     value.forEach((item, index) => { value[index] = exact(item); });
-  } else if (value !== null && typeof value === "object" && Object.getPrototypeOf(value) === Object.prototype) {
-    const fields = value as Record<string, unknown>;
-    for (const name in fields) fields[name] = exact(fields[name]);
+  } else if (isObject(value)) {
+    for (const name in value) value[name] = exact(value[name]);
+    if (STAND_IN in value) { // fromEntries() defines a field, where an assignment would set the prototype
+      return Object.fromEntries(Object.entries(value).map(([name, item]) => [name === STAND_IN ? PROTO : name, item]));
+    }
   }
   return value;
 }

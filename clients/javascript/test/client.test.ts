@@ -5,8 +5,12 @@ import { rm } from "node:fs/promises";
 import { after, before, mock, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { ExtData } from "@msgpack/msgpack";
+import { Router } from "zeromq";
+
 import { connect, Interval, ObjectId, PhantomError, type Database, type Timestamp } from "../src/index.js";
 import { Connection } from "../src/connection.js";
+import { decode, encode } from "../src/values.js";
 import { newFolder, serve, type Server } from "./server.js";
 
 let folder: string;
@@ -105,6 +109,50 @@ test("undefined in a document is null, so a filter keeps its condition", async (
     assert.equal((await users.deleteMany(filter)).deletedCount, 0);
   }
   assert.deepEqual((await db.sql("SELECT ?::jsonb", [{ a: undefined, b: 1 }])).values, [[{ b: 1 }]]);
+});
+
+test("a Map is a filter, and a Promise is none", async () => {
+  const pots = db.collection("map");
+  await pots.insertOne({ _id: 1, tags: new Set(["a"]) });
+  assert.equal((await pots.deleteMany(new Map([["_id", 2]]) as never)).deletedCount, 0);
+  await assert.rejects(pots.deleteMany(Promise.resolve({ _id: 2 }) as never), TypeError);
+  assert.deepEqual(await pots.findOne(), { _id: 1, tags: ["a"] });
+});
+
+test("any key is data", async () => {
+  const text = '{"_id":1,"__proto__":{"__proto__":5},"constructor":1,"ninechars":9007199254740991}';
+  await db.collection("odd").insertOne(JSON.parse(text));
+  const found = await db.collection("odd").findOne();
+  assert.equal(JSON.stringify(found), text);
+  assert.equal(Object.getPrototypeOf(found), Object.prototype);
+  const { rows } = await db.sql(`SELECT '{"__proto__": 1}'::jsonb AS "__proto__"`);
+  assert.equal(JSON.stringify(rows), '[{"__proto__":{"__proto__":1}}]');
+});
+
+test("an answer that cannot be read fails its call alone", async () => {
+  const fake = new Router();
+  await fake.bind("tcp://127.0.0.1:*");
+  const answers = [Buffer.from([0xc1]), encode(7), encode([3, "error", null]),
+    encode([4, "done", new ExtData(99, Buffer.of())]), encode([5, "done", 1])];
+  void (async () => {
+    for await (const [peer, body] of fake) {
+      const [, name] = decode(body!) as unknown[];
+      await fake.send([peer!, name === "hello" ? encode([0, "done", {}]) : answers.shift()!]);
+    }
+  })();
+  const other = await connect(fake.lastEndpoint!.replace("tcp", "phantomdb"));
+  const count = () => other.collection("c").countDocuments();
+  for (let time = 0; time < 4; time++) await assert.rejects(count(), { code: "unreadable_answer" });
+  assert.equal(await count(), 1);
+  other.close();
+  fake.close();
+});
+
+test("many calls at a time in a transaction", async () => {
+  const all = await db.transaction(
+    (txn) => Promise.all(Array.from({ length: 1500 }, (_, n) => txn.sql("SELECT ?", [n]))));
+  assert.deepEqual(all.at(-1)!.values, [[1499]]);
+  await assert.rejects(db.transaction(() => Promise.reject(undefined)));
 });
 
 test("GraphQL", async () => {

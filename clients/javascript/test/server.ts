@@ -8,6 +8,7 @@ export interface Server {
   url: string;
   /** Ends it; `signal`: how. */
   stop(signal?: NodeJS.Signals): Promise<void>;
+  signal(signal: NodeJS.Signals): void;
 }
 
 export function newFolder(): Promise<string> {
@@ -15,9 +16,9 @@ export function newFolder(): Promise<string> {
 }
 
 /** `phantomdb serve`. PYTHON: the interpreter that has PhantomDB. */
-export async function serve(folder: string, port = "0"): Promise<Server> {
+export async function serve(folder: string, port = "0", ...more: string[]): Promise<Server> {
   const server = spawn(process.env.PYTHON ?? "python3", [
-    "-m", "phantomdb.cli", "serve", folder, "--port", "0", "--node-port", port, "--log-level", "error",
+    "-m", "phantomdb.cli", "serve", folder, "--port", "0", "--node-port", port, "--log-level", "error", ...more,
   ], { stdio: ["ignore", "pipe", "inherit"] });
   const ended = new Promise((resolve) => server.once("exit", resolve));
   for await (const line of createInterface(server.stdout)) {
@@ -25,6 +26,7 @@ export async function serve(folder: string, port = "0"): Promise<Server> {
     if (url) {
       return {
         url,
+        signal: (signal) => void server.kill(signal),
         async stop(signal) {
           server.kill(signal);
           await ended;

@@ -1,4 +1,4 @@
-"""The client for JavaScript: its own tests, which read the protocol's vectors and start a server."""
+"""The client for JavaScript: its own tests, which read the protocol's vectors and start a server and a cluster."""
 from __future__ import annotations
 
 import os
@@ -12,7 +12,7 @@ import pytest
 CLIENT = Path(__file__).parents[2] / "clients" / "javascript"
 
 
-@pytest.mark.skipif(not shutil.which("npm"), reason="needs Node and npm")
+@pytest.mark.skipif(not shutil.which("npm") and not os.environ.get("CI"), reason="needs Node and npm")
 def test_its_own_tests() -> None:
     installed, wanted = CLIENT / "node_modules" / ".package-lock.json", CLIENT / "package-lock.json"
     if not installed.exists() or installed.stat().st_mtime < wanted.stat().st_mtime:
@@ -20,5 +20,5 @@ def test_its_own_tests() -> None:
         subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--silent"], cwd=CLIENT, check=True,
                        timeout=300)
     done = subprocess.run(["npm", "test"], cwd=CLIENT, env=os.environ | {"PYTHON": sys.executable}, text=True,
-                          capture_output=True, timeout=300, check=False)
+                          capture_output=True, timeout=900, check=False)
     assert done.returncode == 0, done.stdout[-10_000:] + done.stderr[-10_000:]
