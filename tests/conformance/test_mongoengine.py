@@ -35,12 +35,10 @@ class Post(me.Document):
 
 @pytest.fixture(scope="module", autouse=True)
 def connection(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("PHANTOMDB_LINGER_S", "0")              # of the server that the client starts
-        me.connect("blog", host=str(tmp_path_factory.mktemp("blog")), mongo_client_class=phantomdb.MongoClient,
-                   uuidRepresentation="standard")
-        yield
-        me.disconnect_all()
+    me.connect("blog", host=str(tmp_path_factory.mktemp("blog")), mongo_client_class=phantomdb.MongoClient,
+               uuidRepresentation="standard")
+    yield
+    me.disconnect_all()
 
 
 @pytest.fixture(autouse=True)

@@ -65,8 +65,7 @@ def keys(db: Any, count: int) -> None:
     db.kv.put(b"%d" % count, b"")
 
 
-def test_writers_go_on_while_the_server_is_killed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("PHANTOMDB_LINGER_S", "0.5")
+def test_writers_go_on_while_the_server_is_killed(tmp_path: Path) -> None:
     steps = one_by_one, in_transactions, plain, documents, keys
     counts, stop = [0] * len(steps), threading.Event()
 

@@ -40,7 +40,6 @@ def named_tests(page: Path) -> list[tuple[str, str]]:
 @pytest.mark.parametrize("page", [page for page in PAGES if python_of(page).strip()], ids=lambda page: page.stem)
 def test_python_runs(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("PHANTOMDB_LINGER_S", "0")            # of a server that connect() starts
     program = tmp_path / f"{page.stem}.py"
     program.write_text(python_of(page), "utf-8")
     for _ in range(2):                                       # as often as one likes

@@ -451,8 +451,7 @@ def test_a_reflected_table_can_be_made_again(engine: sa.Engine, tmp_path: Path) 
     other.dispose()
 
 
-def test_a_shared_database_is_reflected_alike(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("PHANTOMDB_LINGER_S", "0")            # of the server that the first connection starts
+def test_a_shared_database_is_reflected_alike(tmp_path: Path) -> None:
     metadata, found = sa.MetaData(), []
     sa.Table("item", metadata, sa.Column("id", sa.Integer, sa.Identity(), primary_key=True),
              sa.Column("name", sa.String(9), unique=True), sa.Column("n", sa.Integer, server_default="1"),

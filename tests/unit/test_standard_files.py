@@ -31,7 +31,7 @@ with phantomdb.connect(sys.argv[1]) as db:
 
 def run(program: str, folder: Path) -> None:
     subprocess.run(["sh", "-c", 'exec "$@" <&- >&- 2>&-', "", sys.executable, "-c", program, str(folder)],
-                   env={**os.environ, "PHANTOMDB_LINGER_S": "0"}, check=True)
+                   check=True)
 
 
 def test_a_database_does_not_get_their_numbers(tmp_path: Path) -> None:

@@ -37,7 +37,7 @@ database.RemoteTransaction = Counted
 def started(folder: Path, *arguments: str) -> subprocess.Popen[str]:
     path = os.pathsep.join([str(folder), str(ROOT), *filter(None, [os.environ.get("PYTHONPATH")])])
     return subprocess.Popen([sys.executable, *arguments], cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                            text=True, env=os.environ | {"PYTHONPATH": path, "PHANTOMDB_LINGER_S": "1"})
+                            text=True, env=os.environ | {"PYTHONPATH": path})
 
 
 @pytest.fixture
