@@ -15,7 +15,7 @@ import struct
 import termios
 import time
 from collections import defaultdict
-from typing import Any
+from typing import Any, NamedTuple
 
 from phantomdb.client.servers import FolderServer
 from phantomdb.core.errors import PhantomError
@@ -37,13 +37,30 @@ HINT_PAUSE_S = 0.05
 ELECTION_TIMEOUT_S = 5.0                 # for finding a leader
 
 
+class _Found(NamedTuple):
+    """A server that has answered `hello` while another was silent."""
+
+    server: Server
+    welcome: Welcome
+    at_s: float
+
+
+class _Search:
+    """For such a server. One connection asks for all that wait for the silent one."""
+
+    def __init__(self) -> None:
+        self.found: _Found | None = None
+        self.is_running = False
+        self.ended_s = float("-inf")
+
+
 class _Health:
     """What the connections of one client have found out about a server. Times are monotonic."""
 
     def __init__(self) -> None:
-        self.heard_s = self.replaced_s = self.asked_s = float("-inf")
-        self.is_asked_about = False                          # one connection asks for all
+        self.heard_s = float("-inf")                         # its last PONG
         self.timeout_s = ASK_TIMEOUT_S                       # when it is asked about another
+        self.for_leader, self.for_any = _Search(), _Search()
 
 
 class Dialer:
@@ -126,29 +143,19 @@ class Dialer:
         else:
             self.target.servers.avoid(address)
 
-    async def ask_about(self, driver: Driver, address: Address, own: Welcome | None) -> None:
-        """Asks the other servers whether the silent one at `address` was replaced, and notes it in its health. `own` is
-        its answer to `hello`; without one, any server that answers replaces it."""
-        health, servers = self.health[address], self.target.servers
-        if health.is_asked_about or time.monotonic() - health.asked_s < ASK_PAUSE_S:
-            return
-        health.is_asked_about = True
-        try:
-            found = await self._leader(driver, address, self.target.options if own is None else {})
-        finally:
-            health.is_asked_about, health.asked_s = False, time.monotonic()
-        if found is None:
-            return
-        leader, welcome = found
-        if own is None or (own.address in welcome.down if self.target.options.get("read") == "nearest" else
-                           welcome.address not in (None, own.address)):
-            servers.avoid(address)
-            servers.prefer(leader)
-            health.replaced_s = time.monotonic()
+    async def search(self, driver: Driver, silent: Address, *, needs_leader: bool) -> _Found | None:
+        """Asks the other servers, unless that is being done or just was. Returns the latest finding."""
+        health = self.health[silent]
+        search = health.for_leader if needs_leader else health.for_any
+        if not search.is_running and time.monotonic() - search.ended_s >= ASK_PAUSE_S:
+            search.is_running = True
+            try:
+                search.found = await self._ask_others(driver, silent, {} if needs_leader else self.target.options)
+            finally:
+                search.is_running, search.ended_s = False, time.monotonic()
+        return search.found
 
-    async def _leader(self, driver: Driver, silent: Address, greeting: dict[str, Any]
-                      ) -> tuple[Server, Welcome] | None:
-        """The server besides the silent one that answers `hello`, if there is one."""
+    async def _ask_others(self, driver: Driver, silent: Address, greeting: dict[str, Any]) -> _Found | None:
         waiting = [server for server in self.target.servers.in_order() if server.address != silent]
         waiting.sort(key=lambda server: self.health[server.address].timeout_s)       # others may be silent, too
         while waiting:
@@ -166,7 +173,7 @@ class Dialer:
                 health.timeout_s = min(2 * health.timeout_s, LONGEST_ASK_TIMEOUT_S)
             else:
                 transport.close()
-                return server, welcome
+                return _Found(server, welcome, time.monotonic())
         return None
 
 
@@ -191,25 +198,39 @@ class Watch:
                 break
             if await transport.becomes_ready(QUIET_S):
                 return
-        await self._wait_in_doubt(transport, health)
+        await self._wait_in_doubt(transport)
 
-    async def _wait_in_doubt(self, transport: Transport, health: _Health) -> None:
+    async def _wait_in_doubt(self, transport: Transport) -> None:
         began_s = moved_s = time.monotonic()
         silence_s = link.CONNECT_TIMEOUT_S if self._welcome is None else SILENCE_MAX_S
         queued_bytes = _queued_bytes(transport)
         while True:
-            if self._welcome is None or self._welcome.address is not None:
-                await self._dialer.ask_about(self._driver, transport.address, self._welcome)
-            is_replaced = health.replaced_s >= began_s
-            if await transport.becomes_ready(0 if is_replaced else ASK_PAUSE_S):
+            successor = await self._successor(transport.address, began_s)
+            if await transport.becomes_ready(ASK_PAUSE_S if successor is None else 0):
                 return
-            if is_replaced:
+            if successor is not None:
+                self._dialer.target.servers.prefer(successor)
                 raise transport.lost("another node has taken its place")
             before, queued_bytes = queued_bytes, _queued_bytes(transport)
             if queued_bytes < before:                        # a slow link is still carrying the call
                 moved_s = time.monotonic()
             if time.monotonic() - moved_s > silence_s:
                 raise transport.lost("timed out")
+
+    async def _successor(self, silent: Address, since_s: float) -> Server | None:
+        """The server that has replaced the silent one. A connection that is being made has nothing to lose, and takes
+        any; one with a session must not take another address of the same node for a successor."""
+        own = self._welcome
+        if own is not None and own.address is None:          # it is no node of a cluster
+            return None
+        found = await self._dialer.search(self._driver, silent, needs_leader=own is not None)
+        if found is None or found.at_s < since_s:
+            return None
+        if own is None:
+            return found.server
+        if self._dialer.target.options.get("read") == "nearest":
+            return found.server if own.address in found.welcome.down else None
+        return None if found.welcome.address in (None, own.address) else found.server
 
 
 def _queued_bytes(transport: Transport) -> int:

@@ -26,7 +26,7 @@ class Link:
 
     def answer(self, number: int) -> list[Any]:
         """The answer to the call with this number."""
-        return BLOCKING.finish(self.transport.answer(number, self._patience))
+        return self.transport.poll(number) or BLOCKING.finish(self.transport.answer(number, self._patience))
 
     def be_patient(self) -> None:
         """Wait for answers without a timeout from now on."""

@@ -68,20 +68,23 @@ def test_all_go_on_at_the_next_leader(nodes: list[Nearby], relay: Relay) -> None
 def test_a_leader_that_is_slow_keeps_its_clients(relay: Relay, monkeypatch: pytest.MonkeyPatch) -> None:
     """The client knows it under two addresses, and the direct one answers."""
     answers: list[object] = []
-    leader = dialing.Dialer._leader
+    leader = dialing.Dialer._ask_others
 
     async def noted(*arguments: Any) -> Any:
         answers.append(await leader(*arguments))
         return answers[-1]
 
-    monkeypatch.setattr(dialing.Dialer, "_leader", noted)
+    monkeypatch.setattr(dialing.Dialer, "_ask_others", noted)
     with phantomdb.connect(relay.url) as db, ThreadPoolExecutor(1) as threads:
         db.sql(SETUP)
         with db.transaction() as txn:
             txn.sql("SELECT pg_sleep(0.3)")
             relay.flows.clear()
             call = threads.submit(txn.sql, INSERT, [b""])
-            until(lambda: sum(answer is not None for answer in answers) >= 3)
+            with db.transaction() as other:                  # a new connection goes there
+                other.sql("SELECT 1")
+            answers.clear()
+            until(lambda: call.done() or sum(answer is not None for answer in answers) >= 3)
             relay.flows.set()
             call.result(GUARD_S)
         assert db.sql("SELECT count(*) FROM item").scalar() == 1

@@ -49,7 +49,7 @@ class AsyncCursor:
 
     async def to_list(self, length: int | None = None) -> list[Document]:
         documents: list[Document] = []
-        while len(documents) != length and (document := await anext(self, None)) is not None:
+        while len(documents) != (length or None) and (document := await anext(self, None)) is not None:
             documents.append(document)
         return documents
 
