@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 
 from phantomdb.core._ext.dataclass import fields, is_dataclass, replace
 from phantomdb.core.catalog.catalog import Catalog, Relation
-from phantomdb.core.catalog.objects import ForeignKey, Index, StoredExpression, Table, View
+from phantomdb.core.catalog.objects import CatalogObject, ForeignKey, Function, Index, StoredExpression, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.work import Change, DropRange, RowWork
 from phantomdb.core.query import plan
@@ -129,8 +129,10 @@ def require_cascade(cascade: bool, what: str, dependents: list[str]) -> None:
                                "use CASCADE")
 
 
-def describe(item: Relation) -> str:
-    kind = {Table: "table", View: "view", SequenceObject: "sequence"}[type(item)]
+def describe(item: CatalogObject) -> str:
+    if isinstance(item, Function):
+        return f"function {item.signature}"
+    kind = {Table: "table", View: "view", SequenceObject: "sequence"}.get(type(item), "type")
     if isinstance(item, Table) and item.materialized is not None:
         kind = "materialized view"
     return f"{kind} {item.name}"

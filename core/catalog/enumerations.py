@@ -13,11 +13,11 @@ from phantomdb.core.catalog import names
 from phantomdb.core.catalog.columns import drop_column
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import describe, drop_relations, parts, require_cascade
-from phantomdb.core.catalog.objects import CatalogObject, Column, StoredExpression, Table
+from phantomdb.core.catalog.objects import CatalogObject, Column, Function, StoredExpression, Table
 from phantomdb.core.catalog.work import Change, ConvertColumn, RowWork
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import DuplicateObject, InvalidParameterValue
-from phantomdb.core.values import BOOL, Enumeration, Type
+from phantomdb.core.values import BOOL, Composite, Enumeration, Type
 
 
 def create_enumeration(catalog: Catalog, schema: int, name: str, labels: tuple[str, ...]) -> Change:
@@ -125,9 +125,9 @@ def _with(value: Any, enumeration: Enumeration) -> Any:
 
 
 def drop_enumeration(catalog: Catalog, enumeration: Enumeration, cascade: bool) -> Change:
-    """CASCADE drops columns of the type and views that use it, too. DependentObjects."""
+    """CASCADE drops columns of the type, and the views, functions and types that use it, too. DependentObjects."""
     users = [item for item in catalog.objects.values() if item != enumeration and _uses(item, enumeration)]
-    require_cascade(cascade, f"type {enumeration.name}", list(map(describe, users)))         # type: ignore[arg-type]
+    require_cascade(cascade, f"type {enumeration.name}", list(map(describe, users)))
     work: list[RowWork] = []
     for user in users:
         for column in user.columns if isinstance(user, Table) else ():
@@ -136,7 +136,9 @@ def drop_enumeration(catalog: Catalog, enumeration: Enumeration, cascade: bool) 
                 catalog = change.catalog
                 work += change.work
         rest = catalog.get(user.id)
-        if rest is not None and _uses(rest, enumeration):
+        if isinstance(rest, Function | Composite):
+            catalog = catalog.without(rest.id)
+        elif rest is not None and _uses(rest, enumeration):
             change = drop_relations(catalog, [user.id], cascade=True)
             catalog = change.catalog
             work += change.work

@@ -29,7 +29,7 @@ def drop_function(catalog: Catalog, function: int, cascade: bool) -> Change:
     named = catalog.get(function)
     if not isinstance(named, Function):                      # named twice, or dropped with another one
         return Change(catalog)
-    return _drop(catalog, function, f"function {named.signature}", partial(calls, function=function), cascade)
+    return _drop(catalog, function, describe(named), partial(calls, function=function), cascade)
 
 
 def drop_composite(catalog: Catalog, composite: Composite, cascade: bool) -> Change:
@@ -37,11 +37,23 @@ def drop_composite(catalog: Catalog, composite: Composite, cascade: bool) -> Cha
     def uses(value: object) -> bool:
         return any(isinstance(part, Composite) and part.id == composite.id for part in parts(value))
 
-    return _drop(catalog, composite.id, f"type {composite.name}", uses, cascade)
+    return _drop(catalog, composite.id, describe(composite), uses, cascade)
+
+
+def drop_with_rows(catalog: Catalog, before: Catalog) -> Change:
+    """After DROP ... CASCADE of tables or views: drops the functions that take or return their rows."""
+    gone = {part.id: part for item in catalog.objects.values() if isinstance(item, Function | Composite)
+            for part in parts(item) if isinstance(part, Composite) and before.get(part.id) and not catalog.get(part.id)}
+    work: list[RowWork] = []
+    for composite in gone.values():
+        change = drop_composite(catalog, composite, cascade=True)
+        catalog = change.catalog
+        work += change.work
+    return Change(catalog, tuple(work))
 
 
 def _drop(catalog: Catalog, number: int, what: str, uses: _Uses, cascade: bool) -> Change:
-    catalog = catalog.without(number)
+    catalog = catalog if catalog.get(number) is None else catalog.without(number)
     require_cascade(cascade, what, [name for name, _ in _dependents(catalog, number, uses)])
     work: list[RowWork] = []
     while (dependent := next(_dependents(catalog, number, uses), None)) is not None:     # one may take others along
@@ -57,9 +69,9 @@ def _dependents(catalog: Catalog, number: int, uses: _Uses) -> Iterator[_Depende
             if uses(item if isinstance(item, View) else item.materialized):
                 yield describe(item), partial(drop_relations, ids=[item.id], cascade=True)
         elif isinstance(item, Function) and uses(item):
-            yield f"function {item.signature}", partial(drop_function, function=item.id, cascade=True)
+            yield describe(item), partial(drop_function, function=item.id, cascade=True)
         elif isinstance(item, Composite) and uses(item):
-            yield f"type {item.name}", partial(drop_composite, composite=item, cascade=True)
+            yield describe(item), partial(drop_composite, composite=item, cascade=True)
         elif isinstance(item, Domain):
             yield from _of_domain(item, uses)
         if isinstance(item, Table):

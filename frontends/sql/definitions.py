@@ -19,6 +19,7 @@ from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog import alteration, constraints
 from phantomdb.core.catalog import definition as d
 from phantomdb.core.catalog.dependencies import drop_relations
+from phantomdb.core.catalog.functions import drop_with_rows
 from phantomdb.core.catalog.names import MAX_NAME_BYTES
 from phantomdb.core.catalog.objects import Sequence, Table, View
 from phantomdb.core.catalog.work import Change
@@ -241,6 +242,8 @@ def _drop(work: Work, node: Node) -> None:
         ids.append(relation.id)
     if ids:
         work.add(lambda catalog: drop_relations(catalog, ids, cascade))
+    if ids and cascade:
+        work.add(partial(drop_with_rows, before=work.names.catalog))
 
 
 def _drop_schema(work: Work, name: str, if_exists: bool, cascade: bool) -> None:

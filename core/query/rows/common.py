@@ -11,7 +11,7 @@ from collections import Counter
 from phantomdb.core._ext.rows.row_collectors import CommonRows, CommonScanRows
 from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core.query import plan
-from phantomdb.core.query.planning.facts import VOLATILE, facts
+from phantomdb.core.query.planning.facts import VOLATILE, WRITES, facts
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, NotForRows, PhysicalNode, Preparer
 from phantomdb.core.query.values.ordering import compared_by
@@ -44,8 +44,9 @@ class CommonTables:
             step = None
             physical = self._preparer.node(table.plan)
             if table.recursive is not None:
-                if is_volatile or facts(table.recursive).traits & VOLATILE or _is_read_inside(table.recursive,
-                                                                                              table.id):
+                traits = facts(table.plan).traits | facts(table.recursive).traits
+                # no other executor can call a function that changes rows
+                if traits & (VOLATILE | WRITES) == VOLATILE or _is_read_inside(table.recursive, table.id):
                     raise NotForRows
                 self._latest.add(table.id)
                 self._kept[table.id] = table, physical, None

@@ -165,7 +165,7 @@ class _Preparer:
         cached = self._subplans.get(id(subquery))
         if cached is None:
             inside = facts(subquery.plan)
-            is_correlated = bool(inside.columns or inside.traits & VOLATILE)
+            is_correlated = bool(inside.columns) or inside.traits & (VOLATILE | WRITES) == VOLATILE
             before, self.is_repeated = self.is_repeated, is_correlated
             physical = self.node(subquery.plan,
                                  Preference((), 1.0) if subquery.kind is plan.SubqueryKind.EXISTS else None)

@@ -171,7 +171,7 @@ def _rows(queries: BaseQueryBinder, function: Function, signature: Signature, bo
 def prepared(queries: BaseQueryBinder, statement: plan.Query | plan.Change) -> plan.Query | plan.Change:
     """The statement as it runs. It may get another step."""
     queries.steps[:] = [replace(step, statement=_ordered(inlined(queries, step.statement))) for step in queries.steps]
-    statement = inlined(queries, statement)
+    statement = transform(inlined(queries, statement), partial(_read_once, queries))
     if not isinstance(statement, plan.Query) or statement.locks is None or not facts(statement.plan).traits & WRITES:
         return _ordered(statement)
     top = transform(statement.plan, _postponed)
@@ -187,6 +187,22 @@ def prepared(queries: BaseQueryBinder, statement: plan.Query | plan.Change) -> p
 def _ordered(statement: T) -> T:
     is_repeated = isinstance(statement, plan.Query) and statement.locks is not None
     return transform(statement, _reading if is_repeated else _postponed)
+
+
+def _read_once(queries: BaseQueryBinder, part: Any) -> Any:
+    """The row executor reads the inputs of FULL JOIN and of grouping sets several times; those of WITH only once."""
+    is_full = isinstance(part, plan.Join) and part.kind is plan.JoinKind.FULL
+    names = ("left", "right") if is_full else ("input",) if isinstance(part, plan.Aggregate) and part.sets else ()
+    tables = []
+    for name in names:
+        node = getattr(part, name)
+        if facts(node).traits & WRITES:
+            columns = outputs(node)
+            items = tuple([plan.Item(queries.builder.column(column.type), column) for column in columns])
+            tables.append(plan.CommonTable(queries.new_table(), plan.Project(node, items),
+                                           tuple([item.column for item in items])))
+            part = replace(part, **{name: plan.CommonScan(tables[-1].id, columns)})
+    return plan.With(tuple(tables), part) if tables else part
 
 
 def _reading(part: Any) -> Any:

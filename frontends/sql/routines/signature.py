@@ -39,12 +39,13 @@ class Signature(NamedTuple):
 
 def current_type(type_: Type, catalog: Catalog) -> Type:
     """The type of a parameter or result: without a declared length, as in PostgreSQL, and with the columns that a table
-    has by now. UndefinedObject: the table is gone."""
+    has by now. UndefinedObject: the table is gone, and no other has its name."""
     if type_.element is not None:
         return array(current_type(type_.element, catalog))
     if type_.composite is None or not type_.composite.id:
         return without_parameters(type_)
-    composite = catalog.composite(type_.composite.id)
+    stored = type_.composite
+    composite = catalog.composite(stored.id) or catalog.find_composite([stored.schema], stored.name)
     if composite is None:
         raise UndefinedObject(f'type "{type_}" does not exist')
     return composed(composite)
