@@ -87,7 +87,7 @@ class _Reader:
                            schema=self.schema_to_name(of.enumeration.schema))
         if of.form in _ADDRESSES:
             return _ADDRESSES[of.form]()
-        if of.form:
+        if of.form in ("timetz", "bit", "varbit"):
             return pg.TIME(timezone=True) if of.form == "timetz" else pg.BIT(of.length, varying=of.form == "varbit")
         if of.element is not None:
             return pg.ARRAY(self.type(of.element))

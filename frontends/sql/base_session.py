@@ -26,7 +26,7 @@ from phantomdb.core.values import Type
 from phantomdb.frontends.sql import parse
 from phantomdb.frontends.sql.binders import BaseQueryBinder
 from phantomdb.frontends.sql.collections import CollectionFields
-from phantomdb.frontends.sql.names import Names
+from phantomdb.frontends.sql.names import Names, require_populated
 from phantomdb.frontends.sql.parameters import (
     PLAIN, Parameters, are_among, equal_parameters, is_wide, parameter_types, parameter_values, passed_types,
 )
@@ -211,6 +211,7 @@ class BaseSqlSession(ABC):
             tree = prepared(queries, tree)
         bound = plan.Steps(tuple(queries.steps), tree) if queries.steps else tree
         catalog, fields, used = queries.names.catalog, queries.names.fields, tuple(sorted(queries.names.used))
+        require_populated(catalog, used)
         # a fast statement would not notice new fields of a collection, or that other parameters are equal
         is_plain = not (fields.versions and fields.are_decisive) and not queries.builder.same_parameters
         fast = prepare(bound, self.session.executor.prepared, catalog, tag, used) if is_plain else None

@@ -18,11 +18,12 @@ from itertools import filterfalse, islice
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog import alteration, constraints
 from phantomdb.core.catalog import definition as d
-from phantomdb.core.catalog.dependencies import drop_relations
+from phantomdb.core.catalog.dependencies import drop_relations, tables_of
 from phantomdb.core.catalog.functions import drop_with_rows
 from phantomdb.core.catalog.names import MAX_NAME_BYTES
 from phantomdb.core.catalog.objects import Sequence, Table, View
 from phantomdb.core.catalog.work import Change
+from phantomdb.core.query import plan
 from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import (
     DependentObjects, FeatureNotSupported, SyntaxFailure, UndefinedParameter, UndefinedSchema, WrongObjectType,
@@ -50,7 +51,7 @@ from phantomdb.frontends.sql.definitions_sequences import sequence_options
 from phantomdb.frontends.sql.definitions_steps import ChangeCatalog, Clear, Definition, Fill, Fire, Restart, Work
 from phantomdb.frontends.sql.definitions_tables import bind_create_as, bind_create_table, bind_select_into, free_name
 from phantomdb.frontends.sql.definitions_views import bind_create_view
-from phantomdb.frontends.sql.names import Names
+from phantomdb.frontends.sql.names import Names, require_populated
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
 from phantomdb.frontends.sql.parse import Node, Statement, names_of, part, text_of
 from phantomdb.frontends.sql.queries import QueryBinder
@@ -91,6 +92,7 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters,
                     created = sql.session.define(rows, step.apply).created
                 case Fill():
                     insert = step.insert(rows.catalog, created)
+                    require_populated(rows.catalog, tables_of(plan.Query(insert.source, (), ())))
                     values = queries.variables.values() if queries.variables else parameter_values(
                         statement.parameters, parameters)
                     count = sql.session.executor.execute(insert, rows, values, "").row_count

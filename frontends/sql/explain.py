@@ -19,7 +19,7 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
-from phantomdb.core.query import plan
+from phantomdb.core.query import context, plan
 from phantomdb.core.query.errors import FeatureNotSupported, InvalidParameterValue
 from phantomdb.core.query.query_executor import Profile
 from phantomdb.core.query.result import Result, result_of
@@ -57,7 +57,8 @@ def _explained(sql: BaseSqlSession, bound: BoundStatement, parameters: Any, opti
     if "analyze" in options:
         profiles, measured = _measured(sql, bound, parameters)
         measured = {"Planning Time": round(planning_ms, 3), **measured}
-    root, is_for_rows = _statement(sql, bound.statement, "verbose" in options, profiles)
+    with context.use(context.StatementContext(catalog=sql.session.catalog)):     # for the names of users' functions
+        root, is_for_rows = _statement(sql, bound.statement, "verbose" in options, profiles)
     figures: dict[str, Any] = {"Executor": _EXECUTORS[is_for_rows], **measured}
     if options["format"] == "json":
         return result_of(["QUERY PLAN"], [JSON], [([{"Plan": _as_json(root), **figures}],)], "EXPLAIN")

@@ -5,7 +5,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from phantomdb.core._ext.dataclass import fields
-from phantomdb.core.query import plan
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.query import context, plan
 from phantomdb.core.query.values.casts import to_text
 from phantomdb.core.values import Kind
 
@@ -61,6 +62,10 @@ def _literal(expression: plan.Literal) -> str:
 
 def _call(expression: plan.Call) -> str:
     name, arguments = expression.name, [printed(item) for item in expression.arguments]
+    if (number := plan.called_routine(expression)) is not None:
+        catalog = context.current().catalog
+        function = catalog.get(number) if isinstance(catalog, Catalog) else None
+        return f"{name if function is None else function.name}({', '.join(arguments[3:])})"
     if name in ("and", "or"):
         return "(" + f" {name.upper()} ".join(arguments) + ")"
     if name == "not":

@@ -9,8 +9,7 @@ from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import (
-    DuplicateAlias, FeatureNotSupported, InvalidColumnReference, NotInThatState, UndefinedColumn, UndefinedFunction,
-    UndefinedTable,
+    DuplicateAlias, FeatureNotSupported, InvalidColumnReference, UndefinedColumn, UndefinedFunction, UndefinedTable,
 )
 from phantomdb.core.query.functions.registry import FunctionKind
 from phantomdb.core.query.planning.facts import ROUTINE, facts
@@ -205,9 +204,6 @@ class FromBinder:
 
     def stored(self, table: Table, alias: str, as_of: plan.Expression | None = None) -> FromItem:
         """All columns of a table; the optimizer drops unused ones."""
-        if not table.is_populated:
-            raise NotInThatState(f'materialized view "{table.name}" has not been populated; use REFRESH MATERIALIZED '
-                                 "VIEW", table=table.name)
         columns = [self.builder.column(column.type, column.name) for column in table.columns]
         scanned = tuple(plan.ScanColumn(column, stored.id)
                         for column, stored in zip(columns, table.columns, strict=True))

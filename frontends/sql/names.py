@@ -1,13 +1,13 @@
 """Names of relations: which table, view or virtual table a statement means, and which it has used."""
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain, Schema, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
-from phantomdb.core.query.errors import UndefinedSchema, UndefinedTable, WrongObjectType
+from phantomdb.core.query.errors import NotInThatState, UndefinedSchema, UndefinedTable, WrongObjectType
 from phantomdb.core.values import Composite, Enumeration
 from phantomdb.frontends.sql import hints
 from phantomdb.frontends.sql.collections import CollectionFields
@@ -111,6 +111,14 @@ class Names:
         """A table of information_schema or pg_catalog; pg_catalog is searched without being named."""
         from phantomdb.core.catalog.virtual import find
         return find(schema or "pg_catalog", name)
+
+
+def require_populated(catalog: Catalog, relations: Iterable[int]) -> None:
+    """NotInThatState: a relation is a materialized view WITH NO DATA, or a view over one."""
+    for table in (catalog.table(number) for relation in relations for number in catalog.tables_below(relation)):
+        if not table.is_populated:
+            raise NotInThatState(f'materialized view "{table.name}" has not been populated; use REFRESH MATERIALIZED '
+                                 "VIEW", table=table.name)
 
 
 def table_of(names: Names, relation: Node) -> Table:

@@ -90,6 +90,7 @@ def test_a_subscription_follows_the_tables_that_a_function_reads(db: phantomdb.D
 def test_an_index_over_one_is_built_in_batches(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(work, "SMALL_TABLE_ROWS", 1)
     db.sql("CREATE INDEX by_token ON note (token(id))")
+    assert "token(id)" in str(db.sql("EXPLAIN SELECT token(id) FROM note").fetchall())
     assert "by_token" in str(db.sql("EXPLAIN SELECT id FROM note WHERE token(id) = '12'").fetchall())
     assert db.sql("SELECT id FROM note WHERE token(id) = '12'").fetchall() == [(2,)]
     db.sql("CREATE OR REPLACE FUNCTION token(n int) RETURNS text IMMUTABLE LANGUAGE plpgsql "

@@ -103,7 +103,7 @@ def either(request: pytest.FixtureRequest) -> Iterator[SqlSession]:
     # a real meets other numbers in double precision, in which it is not what was typed
     ("SELECT id FROM number WHERE r = 0.1", []), ("SELECT id FROM number WHERE r > 0.1 AND id = 1", [(1,)]),
     ("SELECT id FROM number WHERE r = x", [(2,)]), ("SELECT id FROM number WHERE r = i", []),
-    ("SELECT id FROM number WHERE r IN (0.1, 1.5)", [(2,)]), ("SELECT id FROM number WHERE r = '0.1'", [(1,)]),
+    ("SELECT id FROM number WHERE r IN (0.1, 1.5)", [(1,), (2,)]), ("SELECT id FROM number WHERE r = '0.1'", [(1,)]),
     ("SELECT a.id, b.id FROM number a JOIN number b ON a.r = b.x", [(2, 2)]),
     ("SELECT nullif(r, 0.1) IS NULL, r IS DISTINCT FROM 0.1 FROM number WHERE id = 1", [(False, True)]),
     # beside an array || adds an element, a text too

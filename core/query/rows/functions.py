@@ -54,7 +54,8 @@ def table_function(preparer: Preparer, node: plan.TableFunction) -> PhysicalNode
 
     subplans = preparer.subplans(node.arguments)
     count = _row_count(node)
-    return PhysicalNode(f"Function Scan on {node.name}", make, columns, count,
+    routine = preparer.catalog.get(plan.called_routine(node) or 0)
+    return PhysicalNode(f"Function Scan on {(routine or node).name}", make, columns, count,
                         ROW_COST * (1.0 + count) + sum(subplan.cost for subplan in subplans), subplans)
 
 

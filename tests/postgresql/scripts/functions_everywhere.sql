@@ -92,6 +92,10 @@ select (select max(b.id) from line b where b.id < a.id) from line a group by (se
 create view some_lines as select id from line where id > 1;
 create materialized view counted as select count(*) from some_lines with no data;
 table counted;
+create view over_counted as table counted;
+create materialized view again as table over_counted with no data;
+table over_counted;
+refresh materialized view again;
 create or replace view some_lines as select id from line where id > 2;
 alter table line rename to old_line;
 refresh materialized view counted;
