@@ -255,6 +255,7 @@ TIMETZ = Type(Kind.TEXT, form="timetz")
 INET = Type(Kind.TEXT, form="inet")
 CIDR = Type(Kind.TEXT, form="cidr")
 MACADDR = Type(Kind.TEXT, form="macaddr")
+REGCLASS = Type(Kind.TEXT, form="regclass")              # a parameter or variable: the name of a relation
 VOID = Type(Kind.TEXT, form="void")                      # of a function that returns nothing: ""
 ANY = Type(Kind.ANY)
 

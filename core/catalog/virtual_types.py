@@ -50,7 +50,7 @@ _OIDS = {Kind.NULL: 705, Kind.BOOL: 16, Kind.DECIMAL: 1700, Kind.BYTES: 17, Kind
          Kind.ANY: 2276}
 _MOMENTS = {1083: Kind.TIME, 1114: Kind.TIMESTAMP, 1184: Kind.TIMESTAMPTZ}
 _FORMS = {1266: "timetz", 1560: "bit", 1562: "varbit", 869: "inet", 650: "cidr", 829: "macaddr", 2278: "void",
-          2249: "record"}
+          2249: "record", 2205: "regclass"}
 _MODIFIER_HEADER = 4                     # PostgreSQL includes the value's length word
 
 

@@ -170,7 +170,7 @@ class BaseSqlSession(ABC):
         queries = self.binder(statement, parameter_types(statement.parameters, types, names), mismatches, catalog)
         queries.builder.same_parameters, queries.past = same, self.names_then(past, queries.names.fields)
         try:
-            with self.binding():
+            with self.binding(queries.names):
                 entry = self.planned(queries, queries.statement(statement.node), CHANGES.get(statement.kind, "SELECT"),
                                      statement.parameters)
         except (GroupingError, InvalidColumnReference):
@@ -198,9 +198,10 @@ class BaseSqlSession(ABC):
         queries.asks_system_columns = statement.asks_system_columns
         return queries
 
-    def binding(self) -> context.use:
-        """The context while a statement is bound: for moments written without a zone."""
-        return context.use(context.StatementContext(timezone=self.session.scope[1]))
+    def binding(self, names: Names) -> context.use:
+        """The context while a statement is bound: for constants that are moments without a zone, or relations."""
+        return context.use(context.StatementContext(timezone=self.session.scope[1], database=names.database.name,
+                                                    search_path=names.search_path, catalog=names.catalog))
 
     def planned(self, queries: BaseQueryBinder, tree: plan.Query | plan.Change, tag: str,
                 keys: tuple[int | str, ...] = ()) -> BoundStatement:

@@ -132,8 +132,10 @@ def _aggregate(binder: BaseExpressionBinder, name: str, arguments: list[Node], b
         values += [key.expression for key in keys]
     if body.get("agg_distinct") and not keys and name in _IN_ORDER:
         keys = [plan.SortKey(binder.builder.settle(values[0]))]
+    # DISTINCT sorts by its values themselves, so rows by their texts
+    is_by_text = body.get("agg_distinct") and any(key.expression.type.composite for key in keys)
     return binder.builder.aggregate(name, values, is_distinct=body.get("agg_distinct", False),
-                                    order_by=binder.builder.ordered(keys), condition=condition,
+                                    order_by=keys if is_by_text else binder.builder.ordered(keys), condition=condition,
                                     position=body.get("location"))
 
 

@@ -122,6 +122,15 @@ def stored_type(type_name: Node, names: Names) -> Type:
     return type_
 
 
+def variable_type(type_name: Node, names: Names) -> tuple[Type, int | None]:
+    """The type of a routine's parameter or variable, and its domain. A regclass there is shown as its name, since
+    EXECUTE puts it into statements."""
+    if name_of_type(type_name) == "regclass" and "arrayBounds" not in type_name:
+        return v.REGCLASS, None
+    domain = domain_of(type_name, names)
+    return type_of(type_name, names), None if domain is None else domain.id
+
+
 def column_type(names: Names, path: list[str]) -> tuple[Type, int | None]:
     """table.column%TYPE, and its domain. UndefinedTable, UndefinedColumn."""
     *table, name = path

@@ -289,7 +289,7 @@ _MOMENTS = frozenset({Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ})
 def is_immutable_cast(source: Type, target: Type) -> bool:
     """Whether a cast always gives the same result. It does not if it depends on the time zone, or reads a text that may
     be "now"."""
-    if _element(target).form == "timetz" and source != target:
+    if (_element(target).form in ("timetz", "regclass") or source.form == "regclass") and source != target:
         return False
     kinds = [_element(source).kind, _element(target).kind]
     if kinds[0] is Kind.TEXT and kinds[1] in _MOMENTS:

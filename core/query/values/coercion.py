@@ -56,9 +56,9 @@ _PREFERRED = (Kind.BOOL, Kind.TEXT, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.ANY)
 _FORMS: dict[tuple[Kind | str, Kind | str], Context] = {
     ("bit", "varbit"): I, ("varbit", "bit"): I, (Kind.INT, "bit"): E, ("bit", Kind.INT): E,
     (Kind.TIME, "timetz"): I, (Kind.TIMESTAMPTZ, "timetz"): A, ("timetz", Kind.TIME): A,
-    ("cidr", "inet"): I, ("inet", "cidr"): A}
+    ("regclass", Kind.INT): I, (Kind.INT, "regclass"): A, ("cidr", "inet"): I, ("inet", "cidr"): A}
 _FORM_CATEGORIES = {"timetz": "moment", "inet": "network", "cidr": "network", "macaddr": "macaddr",
-                    "record": "record"}
+                    "record": "record", "regclass": "number"}
 
 
 def category(type_: Type) -> str:

@@ -7,7 +7,7 @@ from phantomdb.core.query.errors import (
     FeatureNotSupported, NullValueNotAllowed, SyntaxFailure, UndefinedColumn, UndefinedTable,
 )
 from phantomdb.core.values import TEXT, Type, array, composed
-from phantomdb.frontends.sql.datatypes import column_type, domain_of, name_of_type, type_of
+from phantomdb.frontends.sql.datatypes import column_type, name_of_type, variable_type
 from phantomdb.frontends.sql.names import Names
 from phantomdb.frontends.sql.parse import Node, Statement, names_of
 from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression
@@ -51,7 +51,7 @@ def _type(declaration: Declaration, namespace: Namespace, checked: list[_Resolve
         type_name = _value(f"CAST(NULL AS {written})", "TypeCast")["typeName"]
         if name_of_type(type_name) == "record":
             raise FeatureNotSupported(f'variable "{declaration.name}" has pseudo-type record[]')
-        return _cached(lambda names: _named(names, type_name), checked)
+        return _cached(lambda names: variable_type(type_name, names), checked)
     path = names_of(_value(written, "ColumnRef")["fields"]) if written.strip()[:1] != "$" else [written.strip()]
     if mark not in ("type", "rowtype"):
         raise SyntaxFailure(f'invalid type name "{declaration.type}"')
@@ -81,11 +81,6 @@ def _value(text: str, kind: str) -> Node:
         raise SyntaxFailure(f'invalid type name "{text}"')
     body: Node = node["val"][kind]
     return body
-
-
-def _named(names: Names, type_name: Node) -> Declared:
-    domain = domain_of(type_name, names)
-    return type_of(type_name, names), None if domain is None else domain.id
 
 
 def _row(names: Names, path: list[str]) -> Declared:

@@ -17,9 +17,9 @@ from phantomdb.core.query.errors import (
     AmbiguousFunction, DuplicateFunction, FeatureNotSupported, InvalidFunctionDefinition, QueryError, SyntaxFailure,
     UndefinedFunction, UndefinedObject, UndefinedTable, WrongObjectType,
 )
-from phantomdb.core.values import TEXT, VOID, Type
+from phantomdb.core.values import BIGINT, REGCLASS, TEXT, VOID, Type
 from phantomdb.frontends.sql import definitions_expressions as x
-from phantomdb.frontends.sql.datatypes import column_type, domain_of, name_of_type, type_of
+from phantomdb.frontends.sql.datatypes import column_type, name_of_type, variable_type
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, Written, only, option_text
 from phantomdb.frontends.sql.definitions_steps import Work
 from phantomdb.frontends.sql.names import Names
@@ -81,9 +81,7 @@ def _type(names: Names, type_name: Node) -> tuple[Type, int | None]:
     if name_of_type(type_name) in _PSEUDO_TYPES:
         raise FeatureNotSupported(f"functions that take or return {name_of_type(type_name)} are not supported",
                                   position=type_name.get("location"))
-    domain = domain_of(type_name, names)
-    plain = {name: value for name, value in type_name.items() if name != "setof"}
-    return type_of(plain, names), None if domain is None else domain.id
+    return variable_type({name: value for name, value in type_name.items() if name != "setof"}, names)
 
 
 def _with_parameters(work: Work, function: Function, node: Node) -> Function:
@@ -177,8 +175,10 @@ def _create(catalog: Catalog, work: Work, function: Function, may_replace: bool)
 
 def _with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence[Type]) -> Function | None:
     for function in functions:
+        # release 799e944 stored a regclass as a bigint
+        wanted = [BIGINT if type_ == REGCLASS and not function.language else type_ for type_ in types]
         with suppress(UndefinedObject):                      # it takes the rows of a table that is gone
-            if [current_type(parameter.type, catalog) for parameter in function.parameters] == list(types):
+            if [current_type(parameter.type, catalog) for parameter in function.parameters] == wanted:
                 return function
     return None
 

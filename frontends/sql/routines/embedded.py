@@ -191,7 +191,7 @@ class EmbeddedStatement:
     def _new_plan(self, frame: Frame, mismatches: Counter[tuple[str, ...]] | None) -> Plan:
         queries, planned = frame.sql.binder(self.statement, [], mismatches), Plan(frame)
         variables = queries.variables = FrameVariables(queries.builder, frame, self.namespace, self.statement)
-        with frame.sql.binding():
+        with frame.sql.binding(queries.names):
             self._bind(frame, queries, planned)
         planned.inputs = variables.inputs
         planned.types += variables.types.items()

@@ -19,7 +19,7 @@ from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
 from phantomdb.core.query.values.casts import caster, fields_of, output_text, record_of
 from phantomdb.core.query.values.coercion import Context, can_cast
 from phantomdb.core.tables.rows import RowTransaction
-from phantomdb.core.values import BOOL, TEXT, VOID, Composite, Type
+from phantomdb.core.values import BOOL, TEXT, VOID, Composite, Type, array
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 
 MAX_TURNS = 1_000_000                    # iterations of all loops in a call
@@ -133,7 +133,10 @@ class Frame:
         type_ = self.types[slot]
         if not variable.is_record:
             assert type_ is not None
-            value = value if source is type_ else converted(value, source, type_)
+            if source is not type_:
+                if source.element is not None and type_.element is not None:
+                    type_ = self.types[slot] = _as_deep(type_, source)
+                value = converted(value, source, type_)
         elif source.composite is not None:
             self.types[slot] = source
         elif value is not None:
@@ -178,6 +181,19 @@ def _conditions(domain: Domain) -> list[tuple[str, Evaluator]]:
 
 
 # -------------------------------------------------------------------- conversions
+
+def dimensions(type_: Type) -> int:
+    return 0 if type_.element is None else 1 + dimensions(type_.element)
+
+
+def _as_deep(type_: Type, other: Type) -> Type:
+    """An array type with the dimensions of another: a variable of int[] takes an array of any number of them."""
+    while type_.element is not None:
+        type_ = type_.element
+    for _ in range(dimensions(other)):
+        type_ = array(type_)
+    return type_
+
 
 def held_value(value: Any, type_: Type) -> Any:
     """A value of SQL as a variable holds it."""

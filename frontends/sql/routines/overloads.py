@@ -14,7 +14,7 @@ from phantomdb.core.query.errors import (
 )
 from phantomdb.core.query.functions.registry import resolve
 from phantomdb.core.query.values.coercion import Context, can_cast, category, is_preferred, same_shape
-from phantomdb.core.values import Kind, Type
+from phantomdb.core.values import REGCLASS, Kind, Type
 from phantomdb.frontends.sql.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.names import Names
 from phantomdb.frontends.sql.parse import Node, location_of, names_of
@@ -115,6 +115,8 @@ def _candidate(function: Function, signature: Signature, labels: list[str], has_
 def _fits(binder: BaseExpressionBinder, value: plan.Expression, type_: Type) -> bool:
     if _is_list(value) and binder.queries.variables is None and type_.kind in (Kind.ARRAY, Kind.JSON):
         return True
+    if type_ == REGCLASS and value.type.kind in (Kind.INT, Kind.TEXT):
+        return True
     return is_untyped(value) or value.type.kind is Kind.ANY or can_cast(value.type, type_, Context.IMPLICIT)
 
 
@@ -180,7 +182,7 @@ def _built_in_wins(name: str, values: list[plan.Expression], candidate: _Candida
 def _with_arguments(binder: BaseExpressionBinder, candidate: _Candidate, values: list[plan.Expression],
                     position: int | None) -> Invocation:
     function, signature, places, types, is_spread = candidate
-    values = [binder.builder.cast(value, type_, is_explicit=_is_list(value), position=position)
+    values = [binder.builder.cast(value, type_, is_explicit=_is_list(value) or type_ == REGCLASS, position=position)
               for value, type_ in zip(values, types, strict=True)]
     given = dict(zip(places, values, strict=True))
     if is_spread:

@@ -201,8 +201,8 @@ def call_procedure(sql: BaseSqlSession, procedure: Function, arguments: Sequence
 def run_call(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     """CALL procedure(argument, ...). UndefinedFunction, WrongObjectType, and errors of the statements in it."""
     values, types = sql.bindings(statement, parameters)
-    with sql.session.failing(), sql.binding():
-        queries = sql.binder(statement, types)
+    queries = sql.binder(statement, types)
+    with sql.session.failing(), sql.binding(queries.names):
         invocation, query = bind_procedure(ExpressionBinder(queries, Scope(), c.SELECT), node["funccall"])
         bound = sql.planned(queries, query, "SELECT")
     (arguments,) = sql.session.execute(bound.statement, values).fetchall()

@@ -21,14 +21,14 @@ from phantomdb.core.query.errors import (
 from phantomdb.core.query.result import Result
 from phantomdb.core.values import INT, TEXT, Type
 from phantomdb.frontends.sql.names import Names
-from phantomdb.frontends.sql.parse import Node, Statement, names_of, part, split
+from phantomdb.frontends.sql.parse import CHANGES, Node, Statement, names_of, part, split
 from phantomdb.frontends.sql.routines import exceptions
 from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record
 from phantomdb.frontends.sql.routines.embedded import (
     ChangedElement, EmbeddedCall, EmbeddedExpression, EmbeddedStatement, embedded,
 )
 from phantomdb.frontends.sql.routines.frame import (
-    FOUND, Frame, Namespace, Target, Variable, converted, held_value, sql_value,
+    FOUND, Frame, Namespace, Target, Variable, converted, dimensions, held_value, sql_value,
 )
 from phantomdb.frontends.sql.routines.parse import NO_VALUE, Body, split_assignment
 
@@ -186,7 +186,7 @@ class Compiler:
         statement = embedded(_text(node["sqlstmt"]), names, 1 + is_strict if "into" in node else None)
         targets = self._targets(node["target"], names) if "into" in node else None
         is_change = statement.statement.kind != "SelectStmt"
-        sets_found = statement.statement.word not in ("CREATE", "ALTER", "DROP", "SET", "LOCK", "TRUNCATE")
+        sets_found = not is_change or statement.statement.kind in CHANGES
 
         def run(frame: Frame) -> None:
             result, row = statement.run(frame)
@@ -405,7 +405,7 @@ class Compiler:
             if type_.element is None:
                 raise DatatypeMismatch(f"FOREACH expression must yield an array, not type {type_}")
             items = [items]
-            for _ in range(_dimensions(type_) - kept):
+            for _ in range(dimensions(type_) - kept):
                 items, type_ = [item for inner in items for item in inner], type_.element or type_
             for item in items:
                 if len(targets) > 1 and type_.composite is not None:
@@ -444,10 +444,6 @@ def _path(node: Node, statement: Statement) -> list[str] | None:
     if "ParamRef" in node:
         return [f"${int(statement.parameters[node['ParamRef']['number'] - 1]) + 1}"]
     return names_of(node["ColumnRef"]["fields"]) if "ColumnRef" in node else None
-
-
-def _dimensions(type_: Type) -> int:
-    return 0 if type_.element is None else 1 + _dimensions(type_.element)
 
 
 def _no_case(_frame: Frame) -> None:

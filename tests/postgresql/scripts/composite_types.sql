@@ -72,3 +72,5 @@ select d::text, best(d)::text, to_jsonb(d), (d).at, (d).b from (values (('calm',
 drop type mood;
 drop type mood cascade;
 select best(null);
+select array_agg(distinct v)::text, count(distinct v) from (values (1, 'a'), (1, 'a'), (2, 'b')) v;
+select distinct on (v) v, rank() over (order by v desc) from (values (1, 'a'), (1, 'a'), (10, 'b'), (2, 'b')) v order by v;
