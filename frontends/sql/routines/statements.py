@@ -406,7 +406,8 @@ class Compiler:
                 raise DatatypeMismatch(f"FOREACH expression must yield an array, not type {type_}")
             items = [items]
             for _ in range(dimensions(type_) - kept):
-                items, type_ = [item for inner in items for item in inner], type_.element or type_
+                assert type_.element is not None
+                items, type_ = [item for inner in items for item in inner], type_.element
             for item in items:
                 if len(targets) > 1 and type_.composite is not None:
                     frame.assign_row(targets, held_value(item, type_), type_)
