@@ -16,6 +16,7 @@ from phantomdb.server.admission.authentication import Authenticator
 
 
 def test_a_key_is_checked_once(tmp_path: Path, pool: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(authentication, "CHECKS_MAX", 3)     # many clients with one key count as one
     key, checked, check = keys.add(tmp_path, "ada", Role.READER), [], keys.KeyRing.check
     ring = keys.KeyRing(tmp_path / keys.FILE_NAME)
     monkeypatch.setattr(ring, "check", lambda *arguments: checked.append(1) or check(*arguments))
@@ -29,17 +30,17 @@ def test_a_key_is_checked_once(tmp_path: Path, pool: ThreadPoolExecutor, monkeyp
 def test_guesses_at_one_key_do_not_turn_another_away(tmp_path: Path, pool: ThreadPoolExecutor,
                                                      monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(authentication, "CHECKS_MAX", 3)
-    wrong, other = keys.add(tmp_path, "ada", Role.READER)[:-4] + "AAAA", keys.add(tmp_path, "bob", Role.WRITER)
+    wrong, other = keys.add(tmp_path, "ada", Role.READER)[:-1], keys.add(tmp_path, "bob", Role.WRITER)
     ring, goes_on = keys.KeyRing(tmp_path / keys.FILE_NAME), threading.Event()
     monkeypatch.setattr(ring, "check", lambda text, _: goes_on.wait() and text == other)
     callers = Authenticator(ring)
     try:
-        guesses = [pool.submit(callers.by_key, wrong) for _ in range(3)]
-        until(lambda: callers._attempts.total() == 3)
+        guesses = [pool.submit(callers.by_key, wrong + last) for last in "BCD"]
+        until(lambda: sum(map(len, callers._attempts.values())) == 3)
         with pytest.raises(Overloaded):
-            callers.by_key(wrong)
+            callers.by_key(wrong + "F")
         right = pool.submit(callers.by_key, other)
-        until(lambda: callers._attempts.total() == 4)
+        until(lambda: len(callers._attempts) == 2)
     finally:
         goes_on.set()
     assert right.result().name == "bob" and all(isinstance(guess.exception(), Unauthorized) for guess in guesses)

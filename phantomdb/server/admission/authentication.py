@@ -16,7 +16,7 @@ from phantomdb.protocol.errors import Overloaded, Unauthorized
 if TYPE_CHECKING:
     from phantomdb.server.keys import Key, KeyRing
 
-CHECKS_MAX = 100                         # attempts with one key's id that wait for their check
+CHECKS_MAX = 100                         # different secrets for one key's id that wait for their check
 NO_KEYS_LEFT = ("all keys of this server have been removed: add one by phantomdb keys add, or delete keys.json and "
                 "restart the server to admit this machine without a key")
 log = logging.getLogger("phantomdb.server")
@@ -46,7 +46,7 @@ class Authenticator:
         self._mutex = threading.Lock()                       # guards the keys and what follows
         self.generation = 0                                  # increases when look() finds changed keys
         self._failure: str | None = None                     # why they cannot be read, as last logged
-        self._attempts: Counter[str] = Counter()             # by the id of their key
+        self._attempts: defaultdict[str, Counter[str]] = defaultdict(Counter)        # by the key's id, and by text
         self._queues: defaultdict[str, threading.Lock] = defaultdict(threading.Lock)
         self._checking = threading.Lock()                    # one check at a time limits what guessing costs us
 
@@ -85,16 +85,19 @@ class Authenticator:
         if isinstance(key, Caller):
             return key
         with self._mutex:
-            if self._attempts[key.id] >= CHECKS_MAX:
+            attempts = self._attempts[key.id]
+            if text not in attempts and len(attempts) >= CHECKS_MAX:
                 raise Overloaded("too many new keys are waiting to be checked: connect again")
-            self._attempts[key.id] += 1
+            attempts[text] += 1
             queue = self._queues[key.id]
         try:
             with queue:                                      # so guesses at one key delay another by one check at most
                 return self.at_once(text) or self._checked(text, key)
         finally:
             with self._mutex:
-                self._attempts[key.id] -= 1
+                attempts[text] -= 1
+                if not attempts[text]:
+                    del attempts[text]
 
     def _find(self, text: str) -> Caller | Key:
         """The caller, or the key that `text` must be checked against. Raises Unauthorized."""
