@@ -25,6 +25,8 @@ class Role(IntEnum):
     @classmethod
     def named(cls, name: Role | str) -> Role:
         """Raises InvalidArgument."""
+        if isinstance(name, Role):                           # each transaction of a client comes by here
+            return name
         if str(name).upper() not in cls.__members__:
             raise InvalidArgument(f"a role is reader, writer or admin, not {name!r}")
         return cls[str(name).upper()]

@@ -136,7 +136,7 @@ class Service:
 
     async def take_turn(self, caller: Caller, cancellation: Cancellation, may_hold_locks: bool = False) -> Turn:
         """Wait for a turn, which the caller must end. Raises Overloaded or StatementCancelled."""
-        turn = Turn(self.limits.turns, caller.is_reader, may_hold_locks)
+        turn = Turn(self.limits.turns, caller.is_reader)
         if turn.try_start():
             return turn
         loop, woken = asyncio.get_running_loop(), asyncio.Event()
@@ -147,7 +147,7 @@ class Service:
 
         cancellation.add(wake)
         try:
-            if not turn.start(wake, self.limits.queue):
+            if not turn.start(wake, self.limits.queue, may_hold_locks):
                 async with asyncio.timeout(self.limits.request_timeout_s):
                     await woken.wait()
             cancellation.check()

@@ -27,7 +27,7 @@ def occupy(server: Server, *, is_reader: bool = False) -> list[Turn]:
     """Takes all turns that such callers can get."""
     turns = []
     for all_of in server.admission.all_turns:
-        while len(turns) < 100 and (turn := Turn(all_of, is_reader, False)).try_start():
+        while len(turns) < 100 and (turn := Turn(all_of, is_reader)).try_start():
             turns.append(turn)
     return turns
 

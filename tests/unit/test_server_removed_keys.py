@@ -108,7 +108,7 @@ def test_a_page_that_waits_for_its_turn(folder: Path, page: int) -> None:
         service = client.service
         address = client.post("/sql", json=body, headers=leaver).json()["next"]
         until(lambda: not service.running)
-        other = Turn(service.limits.turns, is_reader=False, may_hold_locks=False)
+        other = Turn(service.limits.turns, is_reader=False)
         assert other.try_start()
         answer = (pool.submit(client.post, "/sql", json=body, headers=leaver) if page == 1 else
                   pool.submit(client.get, address, headers=leaver))

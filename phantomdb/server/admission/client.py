@@ -71,7 +71,7 @@ class Client:
         self._transaction: Place | None = None
         self._requests = 0
         self._turn: Turn | None = None                       # of the request that runs
-        self._awaits_login: tuple[Cancellation, Kind, bool] | None = None        # a request that has no turn yet
+        self._awaits_login: tuple[Cancellation, Kind, Callable[[], bool]] | None = None      # it has no turn yet
         self._stop_timer: Callable[[], None] | None = None
         self._is_late = False
 
@@ -117,9 +117,10 @@ class Client:
     # ---------------------------------------------------------------- requests
 
     def run(self, route: str, work: Callable[[], T], cancellation: Cancellation, kind: Kind = Kind.STATEMENT,
-            may_hold_locks: bool = False) -> T:
+            may_hold_locks: Callable[[], bool] = bool) -> T:
         """Runs a request, which `cancellation` ends. `route` names it in the log and the counters, so it must be one of
-        a few fixed words. Raises the errors of `work`, Unauthorized, Overloaded and StatementTimeout."""
+        a few fixed words. `may_hold_locks` is asked if it has to wait: it then goes first, and is not refused. Raises
+        the errors of `work`, Unauthorized, Overloaded and StatementTimeout."""
         started_s, status, caller = time.perf_counter(), OK, self.caller
         self._is_late = False
         try:
@@ -145,12 +146,13 @@ class Client:
         limit_s = self.limits.request_timeout_s
         return self._admission.options.file_timeout_s if kind is _TRANSFER and limit_s is not None else limit_s
 
-    def _begin(self, caller: Caller, cancellation: Cancellation, kind: Kind, may_hold_locks: bool) -> None:
+    def _begin(self, caller: Caller, cancellation: Cancellation, kind: Kind, may_hold_locks: Callable[[], bool]
+               ) -> None:
         """Waits for a turn, and starts the clock. Raises Overloaded or StatementCancelled."""
         self._awaits_login = None
-        self._turn = turn = Turn(self.limits.turns, caller.is_reader, may_hold_locks)
+        self._turn = turn = Turn(self.limits.turns, caller.is_reader)
         if not turn.try_start():
-            self._wait_for(turn, cancellation)
+            self._wait_for(turn, cancellation, may_hold_locks())
         thread.on_wait = turn.set_blocked
         if (limit_s := self._limit_s(kind)) is not None:
             def expire() -> None:
@@ -160,9 +162,9 @@ class Client:
 
             self._stop_timer = self._admission.watchdog.after(limit_s, expire)
 
-    def _wait_for(self, turn: Turn, cancellation: Cancellation) -> None:
+    def _wait_for(self, turn: Turn, cancellation: Cancellation, may_hold_locks: bool) -> None:
         woken = threading.Event()
-        if turn.start(woken.set, self.limits.queue):
+        if turn.start(woken.set, self.limits.queue, may_hold_locks):
             return
         cancellation.add(woken.set)
         try:

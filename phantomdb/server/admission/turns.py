@@ -65,8 +65,8 @@ class Turn:
 
     __slots__ = ("_on_start", "_state", "_turns", "is_reader", "may_hold_locks")
 
-    def __init__(self, turns: Turns, is_reader: bool, may_hold_locks: bool) -> None:
-        self._turns, self.is_reader, self.may_hold_locks = turns, is_reader, may_hold_locks and not is_reader
+    def __init__(self, turns: Turns, is_reader: bool) -> None:
+        self._turns, self.is_reader, self.may_hold_locks = turns, is_reader, False
         self._state = _NEW
 
     def try_start(self) -> bool:
@@ -82,13 +82,14 @@ class Turn:
         self._state = _RUNNING
         return True
 
-    def start(self, on_start: Callable[[], object], queue_max: int | None) -> bool:
+    def start(self, on_start: Callable[[], object], queue_max: int | None, may_hold_locks: bool) -> bool:
         """True: it runs. False: it is queued, and `on_start` will be called, which must not block. Raises Overloaded if
         `queue_max` requests wait already; readers that wait do not count against a writer."""
         turns = self._turns
         with turns._mutex:
             if self._started():
                 return True
+            self.may_hold_locks = may_hold_locks and not self.is_reader
             ahead = turns.waiting - (0 if self.is_reader else len(turns._readers))
             if queue_max is not None and ahead >= queue_max and not self.may_hold_locks:
                 raise Overloaded

@@ -2,6 +2,7 @@
 
     loop.py    sockets and frames: one thread reads for all connections
     server_state.py  what the connections share
+    workers.py the threads that run calls
     quick.py   the requests that this thread answers itself
     changes.py ... and the commits that it begins
     gate.py    the server's key, for encrypted connections

@@ -176,7 +176,7 @@ class NodeServer(ServerState):
         self.changes.close()
         for peer in list(self._peers.values()):
             self._drop(peer)
-        self.pool.shutdown()
+        self.pool.close()
         for thing in (self._epoll, self._waker, self._woken):
             thing.close()
         self.admission.ports.discard(self)

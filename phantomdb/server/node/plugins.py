@@ -32,10 +32,13 @@ class PluginConversation:
         self._running = Cancellation()
         if self._client.is_closed:                           # interrupt() may have met the earlier cancellation
             self._running.cancel()
-        may_hold_locks = any(session.in_transaction or session.holds_state for session in self._sessions)
-        answer = self._client.run("request", lambda: self._answer(data), self._running, may_hold_locks=may_hold_locks)
+        answer = self._client.run("request", lambda: self._answer(data), self._running,
+                                  may_hold_locks=self._may_hold_locks)
         self.pending_bytes = 0 if answer else self.pending_bytes + len(data)
         return answer
+
+    def _may_hold_locks(self) -> bool:
+        return any(session.in_transaction or session.holds_state for session in self._sessions)
 
     def _answer(self, data: bytes) -> bytes:
         if self._server.home is not None:

@@ -47,8 +47,6 @@ class QuickCalls:
         """After a call, update the state that decides how the next may be answered."""
         calls, answers = self._calls, self._answers
         session, inner = calls.session, calls.inner
-        if not calls.in_transaction:
-            calls.client.set_in_transaction(False)
         if self._scope is not session.scope:                 # the same texts may now mean something else
             self._scope = session.scope
             answers.forget()
@@ -58,6 +56,8 @@ class QuickCalls:
         self._changes.may_write = session.may_write
         answers.state, answers.generation_checked = calls.state, calls.generation_checked
         answers.is_inside = inner is not None or session.rows is not None
+        if not answers.is_inside:
+            calls.client.set_in_transaction(False)
         transaction = calls.transaction or (session.rows and session.rows.transaction)
         answers.is_ready = session.only_executor is None and (
             inner is None or (inner.scope == session.scope and inner.only_executor is None)) and not (

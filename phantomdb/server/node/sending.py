@@ -64,8 +64,10 @@ class Sender:
             return
         sent = 0
         if not self._unsent:
-            with contextlib.suppress(OSError):               # the loop notices that the client is gone
+            try:
                 sent = self.connection.send(data)
+            except OSError:                                  # the loop notices if the client is gone
+                sent = 0
             if sent == len(data):
                 return
         self._unsent += memoryview(data)[sent:]

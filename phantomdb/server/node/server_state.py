@@ -5,12 +5,11 @@ import contextlib
 import select
 import threading
 import time
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
 from phantomdb.server.node.changes import Changes
 from phantomdb.server.node.receipts import Sessions
+from phantomdb.server.node.workers import Workers
 
 if TYPE_CHECKING:
     import socket
@@ -19,7 +18,6 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.cluster.home import Home
 
-THREADS_MAX = 1_000_000                  # each connection may need one to wait in; the admission limits those that run
 STRANGER_S = 10.0                        # the time to say hello
 
 
@@ -31,7 +29,8 @@ class ServerState:
         self.home = home                                     # set if the server may join a cluster
         self.secret = secret                                 # for encrypted connections; without it there are none
         self.database, self.admission, self.sessions = database, admission, Sessions(database)
-        self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-call")
+        self.pool = Workers("phantomdb-call")
+        self.submit = self.pool.submit
         self.changes = Changes(database.store.engine, database.store.replica if has_quick_path else None)
         self._epoll = select.epoll()
         self._mutex = threading.Lock()                       # guards the next two; in both the oldest is first
@@ -54,11 +53,6 @@ class ServerState:
         """The connection will be closed soon, unless it is admitted."""
         with self._mutex:
             self._strangers.setdefault(connection, time.monotonic() + STRANGER_S)
-
-    def submit(self, work: Callable[..., object], *arguments: object) -> None:
-        """Runs `work` in a thread. If the system has no further thread to give, it waits for one of the others."""
-        with contextlib.suppress(RuntimeError):
-            self.pool.submit(work, *arguments)
 
     def watch(self, connection: socket.socket, *, reads: bool, writes: bool) -> None:
         """Set whether the loop reads the connection, and whether it flushes it when the socket becomes writable."""

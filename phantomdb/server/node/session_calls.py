@@ -64,7 +64,6 @@ class SessionCalls(FileCalls):
     def in_transaction(self) -> bool:
         return self.transaction is not None or (self._session is not None and self._session.in_transaction)
 
-    @property
     def may_hold_locks(self) -> bool:
         return self.in_transaction or (self._session is not None and self._session.holds_state)
 
