@@ -34,7 +34,7 @@ class WireFrontend(Frontend, Protocol):
 
     def connect(self, login: Callable[[str | None], Session]) -> Connection:
         """A connection for a new client. `login(key)` returns a session for a key of the server, and login(None) one
-        for a client without a key. It refuses with a PhantomError whose code is "unauthorized" or "forbidden"."""
+        for a client without a key. It refuses with a PhantomError whose code is "unauthorized" or "overloaded"."""
 
 
 class GraphqlResponse(Protocol):

@@ -48,9 +48,10 @@ async def post(call: Call[None]) -> Response:
     """The body is the file. Another site's page cannot send this media type without a CORS preflight."""
     if call.request.headers.get("content-type", "").partition(";")[0].strip().lower() != MEDIA_TYPE:
         raise WrongMediaType(f"send the file with Content-Type: {MEDIA_TYPE}")
-    options = call.service.database.options
+    caller, options = call.service.caller(call.request), call.service.database.options
     with tempfile.TemporaryFile(dir=options.temporary_folder) as file:
         async for piece in call.request.stream():            # 64 KiB
+            call.service.callers.require(caller)
             file.write(piece)
         file.flush()
         return json_response(await call.service.run(

@@ -5,7 +5,6 @@ Requests are counted as they come (admission/counters.py); all other figures are
 from __future__ import annotations
 
 import asyncio
-import math
 from collections.abc import Iterable
 from itertools import accumulate
 from typing import TYPE_CHECKING
@@ -13,7 +12,6 @@ from typing import TYPE_CHECKING
 from prometheus_client import CollectorRegistry
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric, UnknownMetricFamily
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
-from prometheus_client.utils import floatToGoString
 from starlette.responses import Response
 
 from phantomdb.server.admission.counters import BOUNDS_S
@@ -22,6 +20,7 @@ from phantomdb.server.operations import Call, HttpOperation
 if TYPE_CHECKING:
     from phantomdb.server.service import Service
 
+_BOUNDS = (*(str(float(bound)) for bound in BOUNDS_S), "+Inf")
 # Figures of Database.stats() that only grow while the database is open.
 _COUNTERS = frozenset("""
     commits bytes_written stall_ns cache_inserts cache_evictions block_reads block_read_bytes fingerprint_misses flushes
@@ -48,8 +47,8 @@ class _Figures:
         seconds = Metric("phantomdb_request_seconds", "Time from a request's arrival to its answer", "histogram")
         for (protocol, route), (buckets, total_s) in times.items():
             labels = _labels(protocol, route=route)
-            for bound, count in zip((*BOUNDS_S, math.inf), accumulate(buckets), strict=True):
-                seconds.add_sample(f"{seconds.name}_bucket", labels | {"le": floatToGoString(bound)}, count)
+            for bound, count in zip(_BOUNDS, accumulate(buckets), strict=True):
+                seconds.add_sample(f"{seconds.name}_bucket", labels | {"le": bound}, count)
             seconds.add_sample(f"{seconds.name}_count", labels, sum(buckets))
             seconds.add_sample(f"{seconds.name}_sum", labels, total_s)
         return requests, seconds

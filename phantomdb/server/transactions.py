@@ -82,7 +82,8 @@ async def commit(call: Call[None]) -> Response:
                 raise TransactionAborted("a statement of the transaction had failed; it has been rolled back")
             session.commit()
         except (RetryableConflict, QueryError) as error:
-            lease.failure = error
+            if isinstance(error, RetryableConflict) or not lease.receipt.is_taken:   # otherwise it may be committed
+                lease.failure = error
             raise
 
     outcome = await _end(call, work) or "committed"

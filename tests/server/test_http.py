@@ -18,7 +18,7 @@ from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import connect
 from websockets.typing import Subprotocol
 
-from phantomdb.server import application, connections, graphql, graphql_socket
+from phantomdb.server import application, connections, graphql, graphql_socket, keys
 from phantomdb.server.admission.authentication import LOCAL
 from phantomdb.server.callers import local_caller
 from phantomdb.server.failures import Forbidden
@@ -47,6 +47,18 @@ def test_an_offer_in_one_piece_with_its_body_and_the_next_request(serve: Serve) 
     with socket.create_connection(server.http, PATIENCE_S) as line, line.makefile("rb") as answers:
         line.sendall(request + b"\r\n\r\n" + body + request + b", close\r\n\r\n" + body)
         assert answers.read().count(b'"rows":[[42]]') == 2
+
+
+def test_a_removed_key_ends_its_upload(serve: Serve) -> None:
+    server = serve()
+    with socket.create_connection(server.http, PATIENCE_S) as line:
+        line.sendall(f"POST /import?table=item HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000\r\n"
+                     f"Authorization: Bearer {server.keys['writer']}\r\nContent-Type: application/octet-stream\r\n"
+                     "Expect: 100-continue\r\n\r\n".encode())
+        assert b" 100 " in line.recv(1000)
+        keys.remove(server.folder, "writer")
+        line.sendall(b"name\n")
+        assert b" 401 " in line.recv(1000)
 
 
 def test_a_quiet_event_stream_is_kept_alive(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
