@@ -136,7 +136,7 @@ _objects.register_document_classes(
     {Kind.OBJECT_ID: _sized(12, ObjectId), Kind.REGEX: _read_regex, Kind.MIN_KEY: _sized(0, lambda _: MinKey()),
      Kind.MAX_KEY: _sized(0, lambda _: MaxKey()), Kind.BSON_TIMESTAMP: _sized(8, _read_timestamp),
      Kind.INT: Int64, Kind.BINARY: _read_binary, Kind.CODE: lambda payload: Code(_text(payload)),
-     Kind.DECIMAL: lambda text: Decimal128(DECIMAL_CONTEXT.create_decimal(text))}, InvalidDocument, own_value)
+     Kind.DECIMAL: lambda text: Decimal128(DECIMAL_CONTEXT.create_decimal(text))}, InvalidDocument)
 
 
 def encode(value: object) -> bytes:

@@ -189,7 +189,7 @@ def _ask_again(channel: socket.socket, request: str) -> bytes:
 
 def _spawn(folder: str, request: str) -> socket.socket:
     package = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-    places = [os.path.abspath(place) for place in sys.path if isinstance(place, str)]
+    places = [os.path.abspath(place) for place in sys.path]
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     environment["PHANTOMDB_PATH"] = os.pathsep.join([*places, package])
     flags = ["-P", "-S", *["-E"] * sys.flags.ignore_environment, *["-s"] * sys.flags.no_user_site]

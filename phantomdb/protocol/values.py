@@ -155,7 +155,8 @@ def _value(code: int, data: bytes) -> Any:
 def _read_standard_timestamp(data: bytes) -> datetime.datetime:
     """MessagePack's own type, which the libraries of many languages send for a moment."""
     import msgpack
-    return _EPOCH_UTC + msgpack.Timestamp.from_bytes(data).to_unix_nano() // 1000 * _MICROSECOND
+    nanoseconds: int = msgpack.Timestamp.from_bytes(data).to_unix_nano()
+    return _EPOCH_UTC + nanoseconds // 1000 * _MICROSECOND
 
 
 def _read_bson(data: bytes) -> Any:

@@ -6,6 +6,8 @@ import datetime
 import enum
 import ipaddress
 import re
+import subprocess
+import sys
 import types
 import zoneinfo
 from collections.abc import Callable, Iterator
@@ -170,3 +172,10 @@ def test_nested_values(both: tuple[Any, Any], way: str, value: Any) -> None:
 def test_the_timestamp_of_messagepack() -> None:
     moment = unpacked(msgpack.packb(msgpack.Timestamp(5, 1999)))
     assert moment == datetime.datetime(1970, 1, 1, 0, 0, 5, 1, datetime.UTC)
+
+
+def test_json_is_converted_before_documents_were_used() -> None:
+    program = ("import numpy, phantomdb; db = phantomdb.dbapi.connect(':memory:');"
+               "db.execute('CREATE TABLE t (v jsonb)');"
+               "db.executemany('INSERT INTO t VALUES (?)', [[{'a': 1}], [{'a': numpy.int8(2)}]])")
+    subprocess.run([sys.executable, "-c", program], check=True)

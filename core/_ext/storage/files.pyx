@@ -5,7 +5,6 @@ the name. A failed sync is never retried: the kernel may have dropped the pages 
 (Rebello et al., "Can Applications Recover from fsync Failures?", 2020).
 """
 import os
-import stat
 
 cimport cython
 from cpython.buffer cimport PyBUF_SIMPLE, PyBuffer_Release, PyObject_GetBuffer
@@ -19,8 +18,8 @@ from libc.string cimport memcpy
 from .bridge cimport (bridged_allocate, bridged_close, bridged_names, bridged_open, bridged_pread, bridged_pwrite,
                        bridged_size, bridged_sync, bridged_truncate, fail_exception)
 from .census cimport OPEN_FILE, count_birth, count_death
-from .folders cimport (HeldFolder, Member, Place, folder_enter, folder_leave, folder_lock, folders_forget, member_close,
-                       member_join, place_find)
+from .folders cimport (HeldFolder, Member, Place, folder_call, folder_enter, folder_leave, folder_lock, folder_make,
+                       folder_names, folders_forget, member_close, member_join, place_find)
 from .status cimport (BUSY, CLOSED, CORRUPTION, INVALID, LOCKED, NO_MEMORY, NO_OFFSET, fail, fail_errno,
                       raise_status)
 
@@ -46,8 +45,7 @@ cdef extern from "unistd.h" nogil:
 cdef extern from "fcntl.h" nogil:
     int openat(int folder, const char *path, int flags, ...) noexcept
     int posix_fallocate(int descriptor, off_t offset, off_t size) noexcept
-    int c_fcntl "fcntl"(int descriptor, int command, ...) noexcept
-    int F_DUPFD_CLOEXEC, O_RDONLY, O_RDWR, O_CREAT, O_TRUNC, O_CLOEXEC, O_DIRECTORY
+    int O_RDONLY, O_RDWR, O_CREAT, O_TRUNC, O_CLOEXEC, O_DIRECTORY
 cdef extern from "sys/stat.h" nogil:
     cdef struct stat_result "stat":
         off_t st_size
@@ -598,43 +596,24 @@ cdef class PosixFileSystem(FileSystem):
     def __dealloc__(self):
         folders_forget(&self.handle)
 
-    cdef object at(self, path, action):
-        """action(name, dir_fd=descriptor), as the functions of `os` take them."""
-        cdef bytes encoded = _encoded(path)
-        cdef Place place
-        cdef int status = place_find(&self.handle, encoded, &place)
-        if status < 0:
-            raise_status(status)
-        # A copy, because Python code may run the garbage collector, which may release the lock and wait for us.
-        status = -1 if place.folder == NULL else c_fcntl(place.descriptor, F_DUPFD_CLOEXEC, 0)
-        folder_leave(place.folder)
-        if place.folder == NULL:
-            return action(encoded)
-        if status < 0:
-            raise_status(fail_errno(errno, "cannot open the folder", encoded))
-        try:
-            return action(<bytes> place.name, dir_fd=status)
-        finally:
-            c_close(status)
-
     def list_dir(self, path):
         """The names in a folder, sorted."""
         try:
-            return sorted(self.at(path, _names))
+            return sorted(folder_names(&self.handle, _encoded(path)))
         except OSError as error:
             _raise_exception(error, "cannot list", path)
 
     def make_dir(self, path):
         """Creates a folder, unless it exists."""
         try:
-            self.at(path, _make_dir)
+            folder_make(&self.handle, _encoded(path))
         except OSError as error:
             _raise_exception(error, "cannot make the folder", path)
 
     def exists(self, path):
         """Whether there is a file or folder of that name."""
         try:
-            self.at(path, os.stat)
+            folder_call(&self.handle, _encoded(path), os.stat)
         except (OSError, ValueError):
             return False
         return True
@@ -666,26 +645,6 @@ cdef int _raise_locked(object path, bytes holder) except -1:
         text = (f"another process (pid {pid or 'unknown'}) has the database open; "
                 f"to share it, use phantomdb.connect() in both").encode()
     return raise_status(fail(LOCKED, text, encoded, <uint64_t> NO_OFFSET))
-
-
-def _names(name, dir_fd=None):
-    folder = os.open(name, os.O_RDONLY | os.O_DIRECTORY, dir_fd=dir_fd)
-    try:
-        return os.listdir(folder)
-    finally:
-        os.close(folder)
-
-
-def _make_dir(name, dir_fd=None):
-    try:
-        os.mkdir(name, dir_fd=dir_fd)
-    except OSError as error:
-        try:
-            if stat.S_ISDIR(os.stat(name, dir_fd=dir_fd).st_mode):
-                return
-        except OSError:
-            pass
-        raise error from None
 
 
 @cython.final

@@ -40,5 +40,10 @@ cdef void folder_leave(HeldFolder *folder) noexcept nogil
 cdef void member_join(Member *member, HeldFolder *folder, int *descriptor) noexcept nogil    # inside folder_enter()
 cdef void member_close(Member *member) noexcept nogil
 
+# action(name, dir_fd=descriptor) for a path, as the functions of `os` take them; these raise OSError.
+cdef object folder_call(const void *owner, bytes path, object action)
+cdef list folder_names(const void *owner, bytes path)
+cdef object folder_make(const void *owner, bytes path)                                       # unless it exists
+
 cdef object folder_lock(const void *owner, object path)
 cdef void folders_forget(const void *owner) noexcept nogil                                   # the owner is gone

@@ -10,22 +10,24 @@ while the folder has the very file that was locked:
 """
 import fcntl
 import os
+import stat
 import time
 import weakref
 
 from libc.errno cimport EEXIST, ENOENT, errno
 from libc.stddef cimport size_t
-from libc.stdint cimport uint32_t, uint64_t
+from libc.stdint cimport uint64_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy, strncmp
 from posix.stat cimport fstat, struct_stat
 from posix.unistd cimport close, usleep
 
 from .platform cimport add_u32, full_fence, load_u32, mutex_init, mutex_lock, mutex_t, mutex_unlock, store_u32, sub_u32
-from .status cimport CLOSED, NO_OFFSET, OK, fail, fail_errno
+from .status cimport CLOSED, NO_OFFSET, OK, fail, fail_errno, raise_status
 
 cdef extern from "fcntl.h" nogil:
-    int AT_FDCWD
+    int c_fcntl "fcntl"(int descriptor, int command, ...) noexcept
+    int AT_FDCWD, F_DUPFD_CLOEXEC
 cdef extern from "sys/stat.h" nogil:
     int fstatat(int folder, const char *name, struct_stat *out, int flags) noexcept
 
@@ -177,6 +179,52 @@ cdef void _let_go(HeldFolder *folder, bint for_good) noexcept nogil:
         member = member.next
     _drop(folder)
     mutex_unlock(&_mutex)
+
+
+cdef object folder_call(const void *owner, bytes path, object action):
+    cdef Place place
+    cdef int descriptor = place_find(owner, path, &place)
+    if descriptor < 0:
+        raise_status(descriptor)
+    if place.folder == NULL:
+        return action(path)
+    # A copy, because Python code may run the garbage collector, which may release the lock and wait for us.
+    descriptor = c_fcntl(place.descriptor, F_DUPFD_CLOEXEC, 0)
+    folder_leave(place.folder)
+    if descriptor < 0:
+        raise_status(fail_errno(errno, "cannot open the folder", path))
+    try:
+        return action(<bytes> place.name, dir_fd=descriptor)
+    finally:
+        close(descriptor)
+
+
+cdef list folder_names(const void *owner, bytes path):
+    return folder_call(owner, path, _names)
+
+
+cdef object folder_make(const void *owner, bytes path):
+    return folder_call(owner, path, _make_dir)
+
+
+def _names(name, dir_fd=None):
+    folder = os.open(name, os.O_RDONLY | os.O_DIRECTORY, dir_fd=dir_fd)
+    try:
+        return os.listdir(folder)
+    finally:
+        os.close(folder)
+
+
+def _make_dir(name, dir_fd=None):
+    try:
+        os.mkdir(name, dir_fd=dir_fd)
+    except OSError as error:
+        try:
+            if stat.S_ISDIR(os.stat(name, dir_fd=dir_fd).st_mode):
+                return
+        except OSError:
+            pass
+        raise error from None
 
 
 def take(int descriptor, int kind, folder):

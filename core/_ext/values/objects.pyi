@@ -12,9 +12,11 @@ def register_document_loader(loader: Callable[[], None]) -> None:
     """Registers a function that imports the module which calls register_document_classes."""
 
 def register_document_classes(writers: Mapping[type, Callable[[Any], tuple[int, bytes | str]]],
-                              readers: Mapping[int, Callable[[Any], object]], error: type[TypeError],
-                              own: Callable[[object], object] | None = None) -> None:
+                              readers: Mapping[int, Callable[[Any], object]], error: type[TypeError]) -> None:
     """Registers the classes of object ids and other values that occur only in documents. `writers`: for each class, a
     function from a value to its kind and payload; `readers`: for each kind, a function from payload to value. The
     payload is the text of a decimal, else the bytes of docs/formats.md. `error`: raised for values and names that a
-    document cannot hold. `own`: converts values of other packages to ours, and returns unknown ones unchanged."""
+    document cannot hold."""
+
+def register_conversion(own: Callable[[object], object]) -> None:
+    """`own` converts values of other packages to ours, and returns unknown ones unchanged."""

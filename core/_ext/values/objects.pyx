@@ -97,16 +97,21 @@ def register_document_loader(loader):
     _load_document_classes = loader
 
 
-def register_document_classes(writers, readers, error, own=None):
+def register_document_classes(writers, readers, error):
     """Registers the classes of object ids and other values that occur only in documents. `writers`: for each class, a
     function from a value to its kind and payload; `readers`: for each kind, a function from payload to value. The
     payload is the text of a decimal, else the bytes of docs/formats.md. `error`: raised for values and names that a
-    document cannot hold. `own`: converts values of other packages to ours, and returns unknown ones unchanged."""
-    global _invalid_document, _own
-    _own = own or _own
+    document cannot hold."""
+    global _invalid_document
     _writers.update(writers)
     _readers.update(readers)
     _invalid_document = error
+
+
+def register_conversion(own):
+    """`own` converts values of other packages to ours, and returns unknown ones unchanged."""
+    global _own
+    _own = own
 
 
 cdef object own_value(object value):

@@ -54,8 +54,8 @@ class Column(NamedTuple):
         """The column's type, if its values look like `found`."""
         if self.has_bytes:
             return BYTES
-        if found is DATE and self.wanted in _MOMENTS:
-            return self.wanted or found
+        if found is DATE and self.wanted is not None and self.wanted in _MOMENTS:
+            return self.wanted
         return {INT: BIGINT, JSON: TEXT}.get(found, found)
 
     def is_kept_by(self, type_: Type) -> bool:
@@ -98,7 +98,7 @@ def columns_of(path: str, table: str) -> list[Column]:
     return columns
 
 
-def batches(path: str, table: str, names: Sequence[str], types: Sequence[Type] = ()) -> Iterator[Batch]:
+def batches(path: str, table: str, names: Sequence[str], types: Sequence[Type | None] = ()) -> Iterator[Batch]:
     """`types`: those that the values are meant for, once they are known."""
     rows, first = rows_of(path, f"SELECT {', '.join(map(_quoted, names))} FROM {_quoted(table)}"), 1
     while part := [row for _, row in zip(range(BATCH_ROWS), rows, strict=False)]:

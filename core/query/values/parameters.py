@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from typing import Any
 
+from phantomdb.core._ext.values.objects import register_conversion
 from phantomdb.core.query.errors import DatetimeOutOfRange, StatementTooComplex
 from phantomdb.core.values import Interval, uuid_class
 
@@ -57,6 +58,9 @@ def own_value(value: Any) -> Any:
         case "bson" if not isinstance(value, Mapping):       # documents tell these from their base classes
             return value
     return _of_subclass(value)
+
+
+register_conversion(own_value)                               # for what is inside documents
 
 
 def _of_subclass(value: Any) -> Any:
