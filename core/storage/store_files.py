@@ -312,7 +312,7 @@ class StoreFiles:
 
     def _release(self, log_is_empty: bool) -> None:
         try:
-            self.engine.close(log_is_empty)
+            self.engine.close(log_is_empty and not self.is_lost)
             with contextlib.suppress(StorageError):              # the next opening retries it
                 for name in self.file_system.list_dir(self.directory):
                     if (file := numbered(name)) is not None and file.kind == "run":  # of transactions left open

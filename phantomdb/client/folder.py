@@ -71,6 +71,8 @@ class SharedFolder:
                 with socket.socket(socket.AF_UNIX) as probe:
                     probe.settimeout(NOTICE_S)
                     probe.connect(name)
+                    if (self._folder, os.geteuid()) in _started:         # it may still wait for its first client
+                        probe.sendall(b"\xff", socket.MSG_NOSIGNAL)      # as a greeting begins
                     probe.shutdown(socket.SHUT_WR)
                     probe.recv(1)
         wait_for_release(os.path.join(self._folder, LOCK))

@@ -180,7 +180,8 @@ def end_program(folder: Path) -> None:
 
 
 @pytest.mark.parametrize("use", [lambda folder: phantomdb.connect(folder).close(), close_awaited, close_pymongo,
-                                 lambda folder: phantomdb.dbapi.connect(folder, shared=True).close(), end_program])
+                                 lambda folder: phantomdb.dbapi.connect(folder, shared=True).close(), end_program,
+                                 lambda folder: phantomdb.MongoClient(folder, connect=False).close()])
 def test_the_last_program_leaves_the_folder_free(folder: Path, use: Callable[[Path], None]) -> None:
     use(folder)
     assert is_free(folder)

@@ -81,6 +81,12 @@ def test_writes_stop_in_a_removed_folder(tmp_path: Path) -> None:
         until(is_refused)
 
 
+def test_close_does_not_miss_a_removed_folder(tmp_path: Path) -> None:
+    with phantomdb.open(tmp_path / "data"):
+        remove(tmp_path / "data")
+    assert not (tmp_path / "data").exists()
+
+
 def test_open_finds_the_backup_in_an_emptied_folder(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "data") as db:
         db.checkpoint(tmp_path / "backup")
