@@ -3,7 +3,7 @@
     child written    the row writer looks for its parent     if there is none, it records an orphan
     parent written   the row writer looks for children       if there may be some, it records a Departure
     key taken        TableRules.share_key                    records a SharedKey, if the unique constraint is deferred
-    statement ends   statement.py                            RESTRICT, CASCADE, SET NULL, SET DEFAULT; then verifies
+    statement ends   statement_end.pyx, actions.py           RESTRICT, CASCADE, SET NULL, SET DEFAULT; then verifies
     commit           PendingChecks (rows.py)                 verifies the deferred constraints
 
 A record is only a suspicion: `verify` looks at the rows as they are by then. So a rollback to a savepoint need not
@@ -71,7 +71,8 @@ class Reference(ReferenceRule):
         of_parent = None if access is None or not keys.is_plain or self._has_intervals else ColumnIndex(
             keys.prefix, KeyCodec(keys.codec.columns[:len(order)]), [parents[at] for at in order],
             len(parent.positions), True, False)
-        super().__init__(child.format, children, parents, of_child, of_parent, is_deferrable=key.is_deferrable,
+        super().__init__(child, children, parents, of_child, of_parent, self._child_index and keys.codec,
+                         on_delete=key.on_delete if child.expiry is None else "", is_deferrable=key.is_deferrable,
                          asks_python=parent.expiry is not None or self._has_intervals)
 
     def _key_of(self, values: tuple[Value, ...]) -> bytes:
@@ -119,6 +120,12 @@ class Reference(ReferenceRule):
         if row is not None:
             self.require_parent(core, rows, row)
 
+    def check_orphan(self, core: TransactionCore, rows: RowTransaction | None, row_key: bytes) -> None:
+        """Verifies it now, or at the commit if the constraint is deferred."""
+        if not (self.is_deferrable and rows is not None and rows.pending.defer(
+                Orphan(self.child_table, self.key.name, row_key))):
+            self.verify_orphan(core, rows, row_key)
+
     # ---------------------------------------------------------------- the side of the parent
 
     def note(self, departures: list[tuple[Reference, Departure]], old: Sequence[Value], new: Sequence[Value] | None
@@ -130,7 +137,7 @@ class Reference(ReferenceRule):
         parent_key = self._key_of(values)
         became = None if new is None else self._pick_parent(new)
         if became is None or None in became or self._key_of(became) != parent_key:
-            departures.append((self, Departure(self.child.table.id, self.key.name, parent_key, values, became)))
+            departures.append((self, Departure(self.child_table, self.key.name, parent_key, values, became)))
 
     def children(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]
                  ) -> list[tuple[Departure, bytes]]:
@@ -164,6 +171,12 @@ class Reference(ReferenceRule):
         """Raises ForeignKeyViolation if one has children, and no other parent has its values."""
         self.refuse_children(core, rows, [departure for departure in gone
                                           if not self.parent_exists(core, rows, departure.parent_key)])
+
+    def check_departures(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
+        """Verifies them now, or at the commit if the constraint is deferred."""
+        if self.is_deferrable and rows is not None:
+            gone = [departure for departure in gone if not rows.pending.defer(departure)]
+        self.verify_departures(core, rows, gone)
 
 
 def reference_of(rows: RowTransaction, table: Table, key: ForeignKey) -> Reference:

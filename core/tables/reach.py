@@ -32,7 +32,7 @@ def reach_of(operations: Iterable[tuple[Operation, Iterable[int]]]) -> Reach:
         fences.update([operation.rules.number], (key.parent.table.id for key in operation.parents))
         layouts = [operation.rules.layout, *(key.parent for key in operation.parents),
                    *(key.child for key in operation.children)]
-        has_triggers |= bool(operation.before or operation.after_row or operation.after_statement)
+        has_triggers |= bool(operation.before or operation.after_row or operation.for_statement)
         expires |= any(layout.expiry is not None for layout in layouts)
         expressions += [item.bound for item in _expressions(operation, defaulted) if item is not None]
         waiting += _actions(operation)
@@ -44,7 +44,7 @@ def _expressions(operation: Operation, defaulted: Iterable[int]) -> Iterator[Sto
     yield from (table.columns[position].default for position in defaulted)
     yield from (table.columns[position].generated for position, _ in operation.generated)
     yield from (check.condition for check in table.checks if check.name in checked)
-    for trigger in (*operation.before, *operation.after_row, *(trigger for trigger, _ in operation.after_statement)):
+    for trigger in (*operation.before, *operation.after_row, *(trigger for trigger, _ in operation.for_statement)):
         yield from (trigger.trigger.condition, *(step.value for step in trigger.trigger.steps))
     for rule in operation.indexes:
         yield from (rule.layout.index.predicate, *(part.expression for part in rule.layout.index.columns))

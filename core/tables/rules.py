@@ -20,6 +20,7 @@ from phantomdb.core.errors import CorruptionError
 from phantomdb.core.query.errors import CardinalityViolation, NumericValueOutOfRange, TriggeredDataChange
 from phantomdb.core.query.planning.rewrite import columns_of
 from phantomdb.core.tables import violations
+from phantomdb.core.tables.actions import plan_actions
 from phantomdb.core.tables.constraints import Reference, SharedKey
 from phantomdb.core.tables.row_triggers import Event
 from phantomdb.core.tables.rows import DEFAULT
@@ -42,9 +43,12 @@ class TableRules(RowRules):
     """The rules of one table in one catalog; all threads share them. Without `fires_triggers` they are for the
     database's own work on rows."""
 
+    plan_actions = staticmethod(plan_actions)
+
     def __init__(self, layouts: LayoutCache, catalog: Catalog, table: int, fires_triggers: bool) -> None:
         self.layouts, self.catalog, self._fires_triggers = layouts, catalog, fires_triggers
         self.table = catalog.table(table)
+        self.fences = (table, *[key.target for key in self.table.foreign_keys])      # the definitions that it relies on
         self.layout = layout = layouts.of(self.table)
         self.indexes = tuple([IndexRule(index, self._document_index(index)) for index in layout.indexes])
         self._operations: Bounded[tuple[Event, tuple[int, ...]], Operation] = Bounded(CACHED_OPERATIONS)
@@ -92,8 +96,8 @@ class TableRules(RowRules):
     def _operation(self, event: Event, positions: tuple[int, ...]) -> Operation:
         layout, table = self.layout, self.table
         triggers = [trigger for trigger in layout.triggers if self._fires_triggers and trigger.is_for(event, positions)]
-        before = [trigger for trigger in triggers if not trigger.trigger.is_after]
-        after = [trigger for trigger in triggers if trigger.trigger.is_after]
+        for_rows = [trigger for trigger in triggers if not trigger.trigger.for_statement]
+        before = [trigger for trigger in for_rows if not trigger.trigger.is_after]
         is_whole = event != "UPDATE" or bool(before) or layout.collection is not None
         writes = set(layout.positions.values() if is_whole else positions)
         reads: set[int] = set()
@@ -119,8 +123,8 @@ class TableRules(RowRules):
             parents=[] if event == "DELETE" else [
                 key for key in self.parents if changing(key.child_positions) or (moves and key.is_deferrable)],
             children=[] if event == "INSERT" else [key for key in self.children if changing(key.parent_positions)],
-            after_row=[trigger for trigger in after if not trigger.trigger.for_statement],
-            after_statement=[(trigger, event) for trigger in after if trigger.trigger.for_statement]))
+            after_row=[trigger for trigger in for_rows if trigger.trigger.is_after],
+            for_statement=[(trigger, event) for trigger in triggers if trigger.trigger.for_statement]))
 
     # ---------------------------------------------------------------- unique keys
 

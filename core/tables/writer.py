@@ -25,9 +25,7 @@ class TableWriter(RowWriter):
         self.last_key = b""                                  # the row key of the row that was last inserted or updated
         self._all = tuple(range(len(rules.table.columns)))
         self._touched: set[bytes] = set()                    # row keys that this statement has changed
-        rows.fence(rules.number)
-        for key in rules.table.foreign_keys:
-            rows.fence(key.target)
+        rows.fence_all(rules.fences, writes=True)
 
     def insert(self, values: Sequence[object]) -> Row | None:
         """Adds a row and returns it as stored; None if a trigger does not want it."""

@@ -22,7 +22,6 @@ from phantomdb.core.catalog.storage import VERSION_BYTES, fence_key
 from phantomdb.core.errors import LimitExceeded, RetryableConflict, TransactionClosed
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.errors import QueryError, UniqueViolation
-from phantomdb.core.tables.statement import finish
 from phantomdb.core.values import (
     BIGINT, BOOL, BYTES, DATE, DOUBLE, INT, INTERVAL, JSON, NUMERIC, REAL, SMALLINT, TEXT, TIME, TIMESTAMP,
     TIMESTAMPTZ, UUID_TYPE, Interval, Kind, Type, char, decimal, varchar,
@@ -40,7 +39,7 @@ def inserter(house: House, table: int) -> Callable[[Any, list[Any]], Any]:
     others."""
     with house.transaction() as rows:
         rules = rows.layouts.rules(rows.catalog, table)
-        change = RowInsert(rules.inserting(tuple(range(len(rules.table.columns)))), rows.sequences, finish,
+        change = RowInsert(rules.inserting(tuple(range(len(rules.table.columns)))), rows.sequences,
                            conflict=OnConflict(None))
     return lambda core, source: change.attempt(core, None, source, (), True, None)
 

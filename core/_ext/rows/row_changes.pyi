@@ -3,7 +3,6 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeAlias
 
 from phantomdb.core._ext.rows.row_expressions import RowExpression
-from phantomdb.core._ext.rows.row_writer import RowWriter
 from phantomdb.core._ext.rows.write_rules import Operation
 from phantomdb.core._ext.storage.transaction import TransactionCore
 from phantomdb.core.catalog.sequences import SequenceStore
@@ -11,11 +10,10 @@ from phantomdb.core.tables.row_triggers import Routines
 from phantomdb.core.tables.rows import RowTransaction
 
 _Row: TypeAlias = tuple[Any, ...]
-_Finish: TypeAlias = Callable[[RowWriter], None]
 
 class RowChange:
-    """Any thread may run one. `finish` is called if the writer leaves work unfinished; `returned`: the positions of the
-    stored columns that the expressions of `returning` read."""
+    """Any thread may run one. `returned`: the positions of the stored columns that the expressions of `returning`
+    read."""
 
     @property
     def operation(self) -> Operation: ...
@@ -38,14 +36,14 @@ class OnConflict:
                  condition: RowExpression | None = None, reads: Iterable[int] = ()) -> None: ...
 
 class RowInsert(RowChange):
-    def __init__(self, operation: Operation, numbers: SequenceStore, finish: _Finish,
+    def __init__(self, operation: Operation, numbers: SequenceStore,
                  returning: tuple[RowExpression, ...] | None = None, returned: tuple[int, ...] = (),
                  conflict: OnConflict | None = None) -> None: ...
 
 class RowUpdate(RowChange):
-    def __init__(self, operation: Operation, numbers: SequenceStore, finish: _Finish,
+    def __init__(self, operation: Operation, numbers: SequenceStore,
                  returning: tuple[RowExpression, ...] | None = None, returned: tuple[int, ...] = ()) -> None: ...
 
 class RowDelete(RowChange):
-    def __init__(self, operation: Operation, numbers: SequenceStore, finish: _Finish,
+    def __init__(self, operation: Operation, numbers: SequenceStore,
                  returning: tuple[RowExpression, ...] | None = None, returned: tuple[int, ...] = ()) -> None: ...

@@ -21,6 +21,7 @@ from ..values.scalars cimport Buffer, buffer_free, buffer_init
 from .row_expressions cimport RowExpression
 from .row_format cimport RowValues, delete_sorted
 from .row_writer cimport ANY_ARBITER, NO_ARBITER, RowWriter, Work
+from .statement_end cimport finish
 from .write_rules cimport IndexRule, Operation
 
 cdef enum:
@@ -38,15 +39,14 @@ cdef class RowChange:
     cdef readonly Operation operation
     cdef tuple operations            # whose triggers FOR EACH STATEMENT run even if no row changes
     cdef object numbers
-    cdef object finish
     cdef tuple returning             # expressions, or None
     cdef tuple returned              # positions of the stored columns that they read
     cdef readonly bint takes_numbers
 
-    cdef int prepare(self, tuple operations, object numbers, object finish, tuple returning, tuple returned) except -1:
+    cdef int prepare(self, tuple operations, object numbers, tuple returning, tuple returned) except -1:
         cdef Operation operation
-        self.operation, self.numbers, self.finish = operations[len(operations) - 1], numbers, finish
-        self.operations = tuple([operation for operation in operations if operation.after_statement])
+        self.operation, self.numbers = operations[len(operations) - 1], numbers
+        self.operations = tuple([operation for operation in operations if operation.for_statement])
         self.returning, self.returned = returning, returned
         self.takes_numbers = any(self.operation.rules.sequences)
         return 0
@@ -76,14 +76,13 @@ cdef class RowChange:
         cdef size_t count
         cdef Work work
         for operation in self.operations:
-            writer.later().operations[operation] = None
+            writer.announce(operation)
         try:
             writer.begin(&work, type(source) is not list or len(<list> source) > 1)
             count = self.write(writer, source, tail, is_raw, results, &work)
         finally:
             writer.end(&work)
-        if writer.unfinished is not None:
-            self.finish(writer)
+        finish(writer)
         return count if results is None else results
 
     cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
@@ -122,11 +121,11 @@ cdef class RowInsert(RowChange):
 
     cdef OnConflict conflict
 
-    def __init__(self, Operation operation not None, numbers, finish, tuple returning=None, tuple returned=(),
+    def __init__(self, Operation operation not None, numbers, tuple returning=None, tuple returned=(),
                  OnConflict conflict=None):
         self.conflict = conflict
         self.prepare((operation,) if conflict is None or conflict.operation is None else
-                     (conflict.operation, operation), numbers, finish, returning, returned)
+                     (conflict.operation, operation), numbers, returning, returned)
 
     cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
                           Work *work) except -1:
@@ -183,8 +182,8 @@ cdef inline int require_stored(tuple row, uint32_t width) except -1:
 cdef class RowUpdate(RowChange):
     """Changes stored rows."""
 
-    def __init__(self, Operation operation not None, numbers, finish, tuple returning=None, tuple returned=()):
-        self.prepare((operation,), numbers, finish, returning, returned)
+    def __init__(self, Operation operation not None, numbers, tuple returning=None, tuple returned=()):
+        self.prepare((operation,), numbers, returning, returned)
 
     cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
                           Work *work) except -1:
@@ -205,8 +204,8 @@ cdef class RowUpdate(RowChange):
 cdef class RowDelete(RowChange):
     """Removes stored rows."""
 
-    def __init__(self, Operation operation not None, numbers, finish, tuple returning=None, tuple returned=()):
-        self.prepare((operation,), numbers, finish, returning, returned)
+    def __init__(self, Operation operation not None, numbers, tuple returning=None, tuple returned=()):
+        self.prepare((operation,), numbers, returning, returned)
 
     cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
                           Work *work) except -1:

@@ -37,22 +37,23 @@ cdef struct Work:                    # buffers that one call reuses for all its 
     char end_storage[ENDS_STACK_BYTES]
 
 cdef class Unfinished:
-    cdef readonly list waiting
-    cdef readonly list departures
-    cdef readonly list orphans
-    cdef readonly list changes
-    cdef readonly dict operations
+    cdef list waiting                # (rules, then the arguments of write_waiting())
+    cdef list cascades               # (reference, start, stop) of the children of deleted parents
+    cdef list departures             # (reference, Departure) of other parents that may have children
+    cdef list orphans                # (reference, row key)
+    cdef list changes                # (triggers AFTER each row, new row, old row)
+    cdef dict announced              # (trigger FOR EACH STATEMENT, event)
 
 cdef class RowWriter:
     cdef readonly RowRules rules
     cdef RowFormat format
     cdef readonly TransactionCore core
-    cdef readonly object rows        # the RowTransaction, or None
-    cdef public object routines      # runs triggers, or None
-    cdef readonly object numbers     # the database's sequences
-    cdef readonly Unfinished unfinished      # None: nothing so far
+    cdef object rows                 # the RowTransaction, or None
+    cdef object routines             # runs triggers, or None
+    cdef object numbers              # the database's sequences
+    cdef Unfinished unfinished       # None: nothing so far
     cdef public bint validates
-    cdef public tuple view_checks
+    cdef tuple view_checks           # (view, condition that must be true for new rows)
     cdef list taken                  # (sequence, value) of each number, if the caller may give them back; else None
     cdef FreeKeys free_keys          # None: the call has one row
     cdef set known_parents           # ... likewise
@@ -62,6 +63,7 @@ cdef class RowWriter:
     cdef int begin(self, Work *work, bint has_many) except -1
     cdef void end(self, Work *work) noexcept
     cdef Unfinished later(self)
+    cpdef int announce(self, Operation operation) except -1
     cdef bint is_disturbed(self, Work *work) except -1
 
     cdef bint are_final(self, Operation operation, tuple values, bint is_raw) except -1

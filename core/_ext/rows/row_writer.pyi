@@ -1,33 +1,16 @@
 """The one writer of rows: values become key, record and index entries in a transaction's write set."""
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable
 from typing import Any
 
 from phantomdb.core._ext.rows.write_rules import IndexRule, Operation
 from phantomdb.core._ext.storage.transaction import TransactionCore
 from phantomdb.core.catalog.sequences import SequenceStore
-from phantomdb.core.tables.constraints import Departure, Reference
 from phantomdb.core.tables.index_layout import Row
-from phantomdb.core.tables.row_triggers import BlockTrigger, Routines
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.rules import TableRules
 
 class Unfinished:
     """What the writers of a statement leave for its end."""
-
-    @property
-    def waiting(self) -> list[tuple[TableRules, IndexRule | None, bytes, bytes, bytes, bytes]]:
-        """The rules of a table, and the arguments of write_waiting()."""
-    @property
-    def departures(self) -> list[tuple[Reference, Departure]]: ...
-    @property
-    def orphans(self) -> list[tuple[Reference, bytes]]:
-        """With the row key of the child."""
-    @property
-    def changes(self) -> list[tuple[Sequence[BlockTrigger], Row | None, Row | None]]:
-        """(triggers AFTER each row, new row, old row)"""
-    @property
-    def operations(self) -> dict[Operation, None]:
-        """Those whose triggers FOR EACH STATEMENT are due."""
 
 class RowWriter:
     """Writes the rows of one table in one statement. `rows` may be None unless rows expire; then no check is
@@ -36,9 +19,7 @@ class RowWriter:
     A call that raises may leave some of its writes: roll back to a mark. It raises the errors of constraints, defaults
     and triggers, those of KeyCodec.encode and RecordCodec.encode, LimitExceeded and TransactionClosed."""
 
-    routines: Routines | None        # runs triggers; at first, that of `rows`
     validates: bool                  # False: skip the validator of a collection
-    view_checks: tuple[tuple[str, Callable[[Sequence[Any]], object]], ...]       # must be true for new rows
 
     def __init__(self, rules: TableRules, core: TransactionCore, rows: RowTransaction | None, numbers: SequenceStore,
                  unfinished: Unfinished | None) -> None: ...
@@ -46,13 +27,9 @@ class RowWriter:
     def rules(self) -> TableRules: ...
     @property
     def core(self) -> TransactionCore: ...
-    @property
-    def rows(self) -> RowTransaction | None: ...
-    @property
-    def numbers(self) -> SequenceStore: ...
-    @property
-    def unfinished(self) -> Unfinished | None:
-        """None: nothing so far."""
+    def announce(self, operation: Operation) -> int:
+        """Says that the statement makes this kind of change, so that its triggers FOR EACH STATEMENT run even if no row
+        changes."""
     def insert_one(self, operation: Operation, values: tuple[object, ...]) -> tuple[bytes, Row] | None:
         """(row key, row); None: a trigger suppresses it."""
     def update_one(self, operation: Operation, row_key: bytes, values: tuple[object, ...],

@@ -8,7 +8,7 @@ An Operation (write_rules.pyx) lists the steps that a change needs. Columns that
 
 A unique key is free if a read through the transaction finds nothing. The commit validates that read, so if two
 transactions write the same key, one of them fails. What can be decided only when the statement ends is recorded in
-Unfinished, for core/tables/statement.py: a key that an update finds taken (SET x = x + 1), a missing parent, children
+Unfinished, for statement_end.pyx: a key that an update finds taken (SET x = x + 1), a missing parent, children
 of a removed row, and triggers AFTER a change. A call that raises may leave some of its writes, and the caller rolls
 back to a mark.
 """
@@ -86,7 +86,8 @@ cdef class Unfinished:
     """What the writers of a statement leave for its end."""
 
     def __cinit__(self):
-        self.waiting, self.departures, self.orphans, self.changes, self.operations = [], [], [], [], {}
+        self.waiting, self.cascades, self.departures, self.orphans, self.changes = [], [], [], [], []
+        self.announced = {}
 
 
 cdef class RowWriter:
@@ -133,6 +134,12 @@ cdef class RowWriter:
         if self.unfinished is None:
             self.unfinished = Unfinished.__new__(Unfinished)
         return self.unfinished
+
+    cpdef int announce(self, Operation operation) except -1:
+        """Says that the statement makes this kind of change. Its triggers FOR EACH STATEMENT run once, at its end."""
+        for item in operation.for_statement:
+            self.later().announced[item] = None
+        return 0
 
     cdef bint is_disturbed(self, Work *work) except -1:
         """Whether a trigger or function has written since this was last asked. Then nothing is known any more."""
@@ -541,9 +548,18 @@ cdef class RowWriter:
         """Records that a parent no longer has its values, if it may have children. `now` NULL: it was deleted."""
         if self.known_parents:
             self.known_parents.clear()
-        if (self.unfinished is not None and self.unfinished.waiting) or reference.may_have_children(self.core, before):
-            reference.note(self.later().departures, self.format.decode(before, reference.parent_positions),
-                           None if now == NULL else self.format.decode(now, reference.parent_positions))
+        if reference.of_parent is not None:
+            if reference.of_parent.has_null(before):
+                return 0
+            start, stop = reference.range_of(before)
+            if now == NULL and (reference.cascades or reference.sets_null):
+                self.later().cascades.append((reference, start, stop))
+                return 0
+            if not (self.unfinished is not None and self.unfinished.waiting) and not reference.children_between(
+                    self.core, start, stop, 1):
+                return 0
+        reference.note(self.later().departures, self.format.decode(before, reference.parent_positions),
+                       None if now == NULL else self.format.decode(now, reference.parent_positions))
         return 0
 
     cdef int note_change(self, Operation operation, const RowValues *now, const RowValues *before,
@@ -554,8 +570,6 @@ cdef class RowWriter:
             self.later().changes.append((operation.after_row,
                                          None if now == NULL else tuple(self.format.decode(now, None)),
                                          None if before == NULL else tuple(self.format.decode(before, None))))
-        if operation.after_statement:
-            self.later().operations[operation] = None
         return 0
 
     # ---------------------------------------------------------------- stored rows
@@ -625,6 +639,7 @@ cdef class RowWriter:
 
     def insert_one(self, Operation operation not None, tuple values not None):
         cdef Work work
+        self.announce(operation)
         try:
             self.begin(&work, False)
             row = self.new_row(operation, values, False, &work)
@@ -638,6 +653,7 @@ cdef class RowWriter:
 
     def update_one(self, Operation operation not None, bytes row_key not None, tuple values not None, tuple returned):
         cdef Work work
+        self.announce(operation)
         try:
             self.begin(&work, False)
             if not (self.read_row(row_key, None, &work) and self.update_row(operation, row_key, values, True, &work)):
@@ -648,6 +664,7 @@ cdef class RowWriter:
 
     def delete_one(self, Operation operation not None, bytes row_key not None):
         cdef Work work
+        self.announce(operation)
         try:
             self.begin(&work, False)
             return self.delete_row(operation, row_key, None, operation.indexes, False, &work)

@@ -4,6 +4,7 @@ from libc.stdint cimport int64_t, uint32_t
 from libc.stddef cimport size_t
 
 from ..storage.transaction cimport TransactionCore
+from ..values.key_tuple cimport KeyCodec
 from ..values.scalars cimport Buffer
 from .document_index cimport Entries
 from .row_expressions cimport RowExpression
@@ -48,13 +49,20 @@ cdef class ReferenceRule:            # a foreign key
     cdef readonly tuple child_positions
     cdef readonly tuple parent_positions
     cdef readonly bint is_deferrable
+    cdef readonly object child_table # its id
     cdef RowFormat child_format
+    cdef KeyCodec child_index        # the columns of the index that `of_parent` is for; None: the primary key
+    cdef bint cascades               # ON DELETE CASCADE and SET NULL, if they need no Python
+    cdef bint sets_null
     cdef ColumnIndex of_child        # the key of a child's parent; None: only parent_key() can make it
     cdef ColumnIndex of_parent       # the prefix of the keys or entries of a parent's children; None: there is none
     cdef bint asks_python            # a parent's key does not tell whether it exists: parent_exists() does
     # Appends the internal key of a child's parent. 0: it needs none; 1: appended; 2: no parent can have its values.
     cdef int put_parent_key(self, const RowValues *child, Buffer *out) except -1
-    cdef bint may_have_children(self, TransactionCore core, const RowValues *parent) except -1
+    # (start, stop) of the keys or entries of a parent's children, by `of_parent`.
+    cdef tuple range_of(self, const RowValues *parent)
+    # Their row keys, at most `limit`. Unless it stops there, the commit validates that there are no others.
+    cdef list children_between(self, TransactionCore core, bytes start, bytes stop, object limit)
 
 cdef class Operation:                # an insert or update of some columns, or a delete
     cdef readonly RowRules rules
@@ -74,4 +82,4 @@ cdef class Operation:                # an insert or update of some columns, or a
     cdef readonly tuple parents      # ReferenceRule of the table's foreign keys that may change
     cdef readonly tuple children     # ... of those that reference columns that may change
     cdef readonly tuple after_row    # triggers
-    cdef readonly tuple after_statement          # (trigger, event)
+    cdef readonly tuple for_statement            # (trigger, event)

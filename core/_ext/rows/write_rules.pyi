@@ -5,8 +5,9 @@ from typing import Self
 
 from phantomdb.core._ext.rows.document_index import DocumentIndex
 from phantomdb.core._ext.rows.row_expressions import RowExpression
-from phantomdb.core._ext.rows.row_format import ColumnIndex, RowFormat
+from phantomdb.core._ext.rows.row_format import ColumnIndex
 from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.tables.constraints import Reference
 from phantomdb.core.tables.index_layout import IndexLayout
@@ -37,9 +38,11 @@ class ReferenceRule:
     """One foreign key. `of_child` makes the key of a child's parent, `of_parent` the prefix of the keys or entries of a
     parent's children."""
 
-    def __init__(self, child_format: RowFormat, child_positions: Iterable[int], parent_positions: Iterable[int],
-                 of_child: ColumnIndex | None, of_parent: ColumnIndex | None, *, is_deferrable: bool,
-                 asks_python: bool) -> None: ...
+    def __init__(self, child: TableLayout, child_positions: Iterable[int], parent_positions: Iterable[int],
+                 of_child: ColumnIndex | None, of_parent: ColumnIndex | None, child_index: KeyCodec | None, *,
+                 on_delete: str, is_deferrable: bool, asks_python: bool) -> None: ...
+    @property
+    def child_table(self) -> int: ...
     @property
     def child_positions(self) -> tuple[int, ...]: ...
     @property
@@ -58,7 +61,7 @@ class Operation:
                 reads: Iterable[int] | None, before: Iterable[BlockTrigger],
                 generated: Iterable[tuple[int, RowExpression]], checks: Iterable[tuple[str, RowExpression]],
                 indexes: Iterable[IndexRule], parents: Iterable[Reference], children: Iterable[Reference],
-                after_row: Iterable[BlockTrigger], after_statement: Iterable[tuple[BlockTrigger, Event]]) -> Self: ...
+                after_row: Iterable[BlockTrigger], for_statement: Iterable[tuple[BlockTrigger, Event]]) -> Self: ...
     @property
     def rules(self) -> TableRules: ...
     @property
@@ -80,4 +83,4 @@ class Operation:
     @property
     def after_row(self) -> Sequence[BlockTrigger]: ...
     @property
-    def after_statement(self) -> Sequence[tuple[BlockTrigger, Event]]: ...
+    def for_statement(self) -> Sequence[tuple[BlockTrigger, Event]]: ...

@@ -15,12 +15,13 @@ from ..storage.keys cimport PREFIX_BYTES
 from ..storage.scan cimport Row
 from ..storage.status cimport raise_status
 from ..storage.transaction cimport TransactionCore, TransactionKeySpace
+from ..values.key_tuple cimport KeyCodec
 from ..values.record cimport ValueBytes
 from ..values.scalars cimport Buffer, VALUE_INT, buffer_append, buffer_byte, buffer_free, buffer_init
 from .document_index cimport DocumentIndex, Entries, gather_entries
 from .row_expressions cimport RowExpression
 from .row_format cimport ColumnIndex, RowFormat, RowValues, position_array, row_values_free, row_values_init
-from .row_reader cimport ROWS_PREFIX, _Rows
+from .row_reader cimport ROWS_PREFIX, _RowKeys, _Rows
 
 cdef enum:
     KEY_STACK_BYTES = 256
@@ -104,9 +105,11 @@ cdef class ReferenceRule:
     """One foreign key, from both sides. Its subclass has parent_key(), parent_exists() and the records of what
     remains to be checked."""
 
-    def __init__(self, RowFormat child_format not None, child_positions, parent_positions, ColumnIndex of_child,
-                 ColumnIndex of_parent, *, bint is_deferrable, bint asks_python):
-        self.child_format, self.of_child, self.of_parent = child_format, of_child, of_parent
+    def __init__(self, child, child_positions, parent_positions, ColumnIndex of_child, ColumnIndex of_parent,
+                 KeyCodec child_index, *, on_delete, bint is_deferrable, bint asks_python):
+        self.child_table, self.child_format = child.table.id, <RowFormat?> child.format
+        self.of_child, self.of_parent, self.child_index = of_child, of_parent, child_index
+        self.cascades, self.sets_null = on_delete == "cascade", on_delete == "set null"
         self.child_positions, self.parent_positions = tuple(child_positions), tuple(parent_positions)
         self.is_deferrable, self.asks_python = is_deferrable, asks_python
 
@@ -121,34 +124,41 @@ cdef class ReferenceRule:
         checked(buffer_append(out, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key)))
         return 1
 
-    cdef bint may_have_children(self, TransactionCore core, const RowValues *parent) except -1:
-        """False: the row has no children, and the commit validates that."""
+    cdef tuple range_of(self, const RowValues *parent):
         cdef char storage[KEY_STACK_BYTES]
-        cdef _Rows rows
         cdef Buffer key
-        cdef bytes start, stop
-        if self.of_parent is None:
-            return True
-        if self.of_parent.has_null(parent):
-            return False
+        cdef bytes start
         buffer_init(&key, storage, KEY_STACK_BYTES)
         try:
             checked(self.of_parent.put_entry(parent, NULL, 0, &key))
-            start = PyBytes_FromStringAndSize(key.data + PREFIX_BYTES, key.size - PREFIX_BYTES)
+            start = key.data[PREFIX_BYTES:key.size]
             while <uint8_t> key.data[key.size - 1] == 0xFF:  # ends at the id, which is never all ones
                 key.size -= 1
             key.data[key.size - 1] += 1
-            stop = PyBytes_FromStringAndSize(key.data + PREFIX_BYTES, key.size - PREFIX_BYTES)
+            return start, key.data[PREFIX_BYTES:key.size]
         finally:
             buffer_free(&key)
-        rows = _Rows.__new__(_Rows)
-        rows.begin(core.engine, core, core.snapshot_ts, start, stop, 1, False)
-        if rows.next() != NULL:
-            return True
+
+    cdef list children_between(self, TransactionCore core, bytes start, bytes stop, object limit):
+        cdef size_t skipped = self.child_format.start_size
+        cdef _Rows rows = _Rows.__new__(_Rows)
+        cdef list children = []
+        cdef _RowKeys keys
+        cdef Row *row
+        cdef uint32_t i
+        rows.begin(core.engine, core, core.snapshot_ts, start, stop, limit, False)
+        if self.child_index is None:
+            while (row := rows.next()) != NULL:
+                children.append((rows.scan.buffer + row.key_offset)[skipped - PREFIX_BYTES:row.key_size])
+        else:
+            keys = _RowKeys.__new__(_RowKeys)
+            while keys.gather(rows, self.child_format.prefix, self.child_index):
+                for i in range(keys.count):
+                    children.append(keys.bytes.data[keys.ends[i] + skipped:keys.ends[i + 1]])
         rows.end()
-        if not core.tracks_reads:
+        if not core.tracks_reads and len(children) != limit:
             TransactionKeySpace(core, ROWS_PREFIX).cover(start, stop, True)
-        return False
+        return children
 
     def scan_children(self, TransactionCore core not None, bytes start not None, bytes stop not None, parent_keys):
         cdef char storage[KEY_STACK_BYTES]
@@ -187,7 +197,7 @@ cdef class Operation:
     """One kind of change of a table, with the rules that it concerns."""
 
     def __cinit__(self, RowRules rules not None, str event not None, positions, *, writes, reads, before, generated,
-                  checks, indexes, parents, children, after_row, after_statement):
+                  checks, indexes, parents, children, after_row, for_statement):
         cdef RowFormat row_format = rules.format
         cdef uint32_t i
         self.rules, self.event, self.positions, self.writes = rules, event, tuple(positions), tuple(writes)
@@ -197,7 +207,7 @@ cdef class Operation:
         self.is_whole = self.positions == tuple(range(row_format.count))
         self.before, self.generated, self.checks = tuple(before), tuple(generated), tuple(checks)
         self.indexes, self.parents, self.children = tuple(indexes), tuple(parents), tuple(children)
-        self.after_row, self.after_statement = tuple(after_row), tuple(after_statement)
+        self.after_row, self.for_statement = tuple(after_row), tuple(for_statement)
         self.has_steps = bool(self.before or self.generated or self.checks) or rules.collection is not None
         for i in range(0 if row_format.has_hidden_key else row_format.keys.count):
             self.sets_key = self.sets_key or row_format.key_positions[i] in self.writes

@@ -16,7 +16,7 @@ from phantomdb.core.query.changes.programs import ChangeProgram, over_row
 from phantomdb.core.query.planning.facts import PARAMETER, SUBQUERY, WRITES, facts, traits_of
 from phantomdb.core.query.planning.rewrite import columns_of, outputs, references, substitute, transform, walk
 from phantomdb.core.tables.reach import reach_of
-from phantomdb.core.tables.statement import finish, require_changeable
+from phantomdb.core.tables.statement import require_changeable
 from phantomdb.core.values import BYTES
 
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ class _Compiler:
         operation = self.rules.inserting(positions)
         self.operations.append((operation, [position for position in range(self.width) if position not in given]))
         returned = self.returned(statement.returning, {}, len(expressions))
-        change = RowInsert(operation, self.numbers, finish, *returned, self.on_conflict(statement.on_conflict))
+        change = RowInsert(operation, self.numbers, *returned, self.on_conflict(statement.on_conflict))
         return self.program(change, values=tuple(values))
 
     def without_late_calls(self, expressions: list[plan.Expression]) -> list[plan.Expression]:
@@ -119,10 +119,10 @@ class _Compiler:
                                  first + len(others))
         change: RowChange
         if isinstance(statement, plan.Update):
-            change = RowUpdate(self.updating(assignments), self.numbers, finish, *returned)
+            change = RowUpdate(self.updating(assignments), self.numbers, *returned)
         else:
             self.operations.append((self.rules.deleting(), []))
-            change = RowDelete(self.rules.deleting(), self.numbers, finish, *returned)
+            change = RowDelete(self.rules.deleting(), self.numbers, *returned)
         key = [item.expression for item in self.items].index(statement.key)
         return self.program(change, key=None if is_scan else key)
 

@@ -5,9 +5,9 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from phantomdb.core._ext.rows.row_expressions import RowExpression, computed_rows
-from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
+from phantomdb.core._ext.rows.row_writer import RowWriter
+from phantomdb.core._ext.rows.statement_end import finish
 from phantomdb.core.query.errors import CardinalityViolation
-from phantomdb.core.tables.statement import finish
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.write_rules import Operation
@@ -32,9 +32,9 @@ class RowMerge:
     def run(self, core: TransactionCore, rows: RowTransaction, source: Iterable[tuple[Any, ...]],
             tail: tuple[Any, ...], _view_checks: object) -> int:
         """Returns the number of changed rows."""
-        unfinished = Unfinished()
-        unfinished.operations.update((clause.operation, None) for clause in self._clauses if clause.operation)
-        writer = RowWriter(self._rules, core, rows, rows.sequences, unfinished)
+        writer = RowWriter(self._rules, core, rows, rows.sequences, None)
+        for announced in filter(None, [clause.operation for clause in self._clauses]):
+            writer.announce(announced)
         touched, count = set[bytes](), 0
         for row in source:
             row_key, whole = row[0], (*row, *tail)

@@ -2,14 +2,14 @@
 read or write few rows.
 
 An Attempt stands for the statement's context (context.py), and for the session in which a trigger's function runs. It
-has the attributes of both that can be read without an effect. Asking for any other, as a loop, a notice, an exception
-handler or a statement that is not bound yet does, raises NeedsSession: then the change is undone, and runs in the
-session.
+has the attributes of both that can be read without an effect. Asking for any other, as a notice, an exception
+handler or a statement that is not bound yet does, is an AttributeError. After that or NeedsSession the change is
+undone, and runs in the session.
 """
 from __future__ import annotations
 
 import datetime
-from typing import TYPE_CHECKING, NoReturn, cast
+from typing import TYPE_CHECKING, cast
 
 from phantomdb.core._ext.rows.writes import fence
 from phantomdb.core.query import plan
@@ -56,9 +56,6 @@ class Attempt:
         self.caller, self.catalog, self.core, self.open_rows = caller, catalog, core, open_rows
         self.scope, self.trigger_depth = caller.scope, caller.trigger_depth
         self._now: datetime.datetime | None = None
-
-    def __getattr__(self, name: str) -> NoReturn:
-        raise NeedsSession(name)
 
     # ---------------------------------------------------------------- as a context
 

@@ -300,6 +300,8 @@ class FastChange(FastStatement):
         token = context.enter(cast("context.StatementContext", attempt))
         try:
             return apply(core, parameters, rows, attempt)
+        except AttributeError:                               # it has asked for more than an attempt has
+            return None
         finally:
             context.leave(token)
 

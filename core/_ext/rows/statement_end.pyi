@@ -1,0 +1,6 @@
+"""The work that is possible only after all row changes of a statement."""
+from phantomdb.core._ext.rows.row_writer import RowWriter
+
+def finish(writer: RowWriter) -> int:
+    """Does what a statement's writers have left unfinished; `writer` is one of them. Raises UniqueViolation,
+    ForeignKeyViolation, and the errors of cascades and triggers."""

@@ -1,0 +1,101 @@
+"""The work that is possible only after all row changes of a statement. It goes in rounds until nothing is left to do:
+
+    1. write postponed entries and rows: UPDATE t SET x = x + 1 may temporarily give two rows the same key
+    2. handle removed parents: RESTRICT refuses; CASCADE, SET NULL and SET DEFAULT change the children, which may
+       create more work for 1 and 2
+
+All children of a round are found before the first is changed, because an update may exchange the keys of two parents.
+Then foreign keys are checked, since all rows of the statement exist by now; deferred ones wait for the commit. Last,
+the triggers AFTER the changes run.
+"""
+from .row_writer cimport RowWriter, Unfinished, Work
+from .write_rules cimport Operation, ReferenceRule, RowRules
+
+
+cdef inline list taken(list items):
+    """Empties the list, and returns what it had."""
+    cdef list copied = items[:]
+    del items[:]
+    return copied
+
+
+cpdef int finish(RowWriter writer) except -1:
+    cdef Unfinished unfinished = writer.unfinished
+    cdef dict gone = {}              # reference -> the departures that only need verifying
+    cdef dict changes                # table -> row key -> new values by position, or None to delete the row
+    cdef tuple item
+    if unfinished is None:
+        return 0
+    while unfinished.waiting or unfinished.cascades or unfinished.departures:
+        for item in taken(unfinished.waiting):
+            beside(writer, item[0]).write_waiting(*item[1:])
+        changes = {}
+        for reference, start, stop in taken(unfinished.cascades):
+            plan_cascade(writer, reference, start, stop, changes)
+        if unfinished.departures:
+            writer.rules.plan_actions(writer.core, writer.rows, taken(unfinished.departures), changes, gone)
+        for table, rows in changes.items():
+            change_children(beside(writer, writer.rules.of_table(table)), rows)
+    for reference, departures in gone.items():
+        reference.check_departures(writer.core, writer.rows, departures)
+    for reference, row_key in taken(unfinished.orphans):
+        reference.check_orphan(writer.core, writer.rows, row_key)
+    for triggers, new, old in taken(unfinished.changes):
+        for trigger in triggers:
+            trigger.fire(writer.routines, new, old)
+    if unfinished.announced:
+        due = list(unfinished.announced)
+        unfinished.announced.clear()
+        for trigger, event in due:
+            trigger.fire_once(writer.routines, event)
+    return 0
+
+
+cdef RowWriter beside(RowWriter first, RowRules rules):
+    """A writer for any table in the same statement."""
+    cdef RowWriter writer = RowWriter.__new__(RowWriter)
+    if first.rows is not None and rules is not first.rules:
+        first.rows.fence_all(rules.fences, writes=True)
+    writer.start(rules, first.core, first.rows, first.numbers)
+    writer.unfinished, writer.routines = first.unfinished, first.routines
+    return writer
+
+
+cdef int plan_cascade(RowWriter writer, ReferenceRule reference, bytes start, bytes stop, dict changes) except -1:
+    """Adds the children of a deleted parent to `changes`."""
+    cdef list children = reference.children_between(writer.core, start, stop, None)
+    cdef dict rows, values
+    if children:
+        rows = changes.setdefault(reference.child_table, {})
+        for row_key in children:
+            if reference.cascades:
+                rows[row_key] = None
+            elif (values := rows.setdefault(row_key, {})) is not None:
+                for position in reference.child_positions:
+                    values[position] = None
+    return 0
+
+
+cdef int change_children(RowWriter writer, dict rows) except -1:
+    cdef Operation deleting = None, updating = None
+    cdef bytes row_key
+    cdef dict values
+    cdef Work work
+    try:
+        writer.begin(&work, False)
+        for row_key, values in rows.items():
+            if values is None:
+                if deleting is None:
+                    deleting = writer.rules.deleting()
+                    writer.announce(deleting)
+                writer.delete_row(deleting, row_key, None, deleting.indexes, False, &work)
+                continue
+            positions = tuple(values)
+            if updating is None or updating.positions != positions:
+                updating = writer.rules.updating(positions)
+                writer.announce(updating)
+            if writer.read_row(row_key, None, &work):
+                writer.update_row(updating, row_key, tuple(values.values()), True, &work)
+        return 0
+    finally:
+        writer.end(&work)

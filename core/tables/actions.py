@@ -1,0 +1,50 @@
+"""The actions of foreign keys that need values: core/_ext/rows/statement_end.pyx does the others, and applies all."""
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING
+
+from phantomdb.core.catalog.objects import Action
+from phantomdb.core.query.values.casts import caster
+from phantomdb.core.tables.rows import DEFAULT
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.tables.constraints import Departure, Reference
+    from phantomdb.core.tables.rows import RowTransaction
+
+Changes = dict[int, dict[bytes, dict[int, object] | None]]   # table -> row key -> new values by position; None: delete
+
+
+def plan_actions(core: TransactionCore, rows: RowTransaction | None, batch: Iterable[tuple[Reference, Departure]],
+                 changes: Changes, gone: dict[Reference, list[Departure]]) -> None:
+    """Adds to `changes` what the departures do to their children, and to `gone` those that need verifying. Raises
+    ForeignKeyViolation for RESTRICT."""
+    by_key: dict[tuple[Reference, bool], list[Departure]] = {}
+    for reference, departure in batch:
+        by_key.setdefault((reference, departure.became is None), []).append(departure)
+    for (reference, is_delete), departures in by_key.items():
+        action = reference.key.on_delete if is_delete else reference.key.on_update
+        if action is Action.NO_ACTION:
+            gone.setdefault(reference, []).extend(departures)
+        elif action is Action.RESTRICT:
+            reference.refuse_children(core, rows, departures)
+        elif children := reference.children(core, rows, departures):
+            of_table = changes.setdefault(reference.child_table, {})
+            for departure, row_key in children:
+                if action is Action.CASCADE and is_delete:
+                    of_table[row_key] = None
+                elif (values := of_table.setdefault(row_key, {})) is not None:
+                    new = _new_values(reference, action, departure)
+                    values.update(zip(reference.child_positions, new, strict=True))
+            if action is Action.SET_DEFAULT:                 # the default may be the value that was just removed
+                gone.setdefault(reference, []).extend(departures)
+
+
+def _new_values(reference: Reference, action: Action, departure: Departure) -> Sequence[object]:
+    if action is not Action.CASCADE:
+        return [DEFAULT if action is Action.SET_DEFAULT else None] * len(reference.child_positions)
+    assert departure.became is not None
+    sources, targets = reference.parent.table.columns, reference.child.table.columns
+    return [caster(sources[source].type, targets[target].type, False)(value) for source, target, value in zip(
+        reference.parent_positions, reference.child_positions, departure.became, strict=True)]
