@@ -1,4 +1,4 @@
-"""Describes the indexes of a collection to core/_ext/rows/document_rows.pyx, which reads and writes documents."""
+"""Describes the indexes of a collection to core/_ext/rows/document_index.pyx, which makes their entries."""
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any

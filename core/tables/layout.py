@@ -100,7 +100,7 @@ class TableLayout:
                          [self._output(source) for source in sources])
 
     def document_rows(self, engine: Engine) -> DocumentRows | None:
-        """Reads and writes the rows of a collection as documents. None: the table is not a collection, or has a feature
+        """Reads the rows of a collection as documents. None: the table is not a collection, or has a feature
         that this path does not support."""
         table = self.table
         names = [column.name for column in table.columns]

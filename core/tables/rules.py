@@ -136,9 +136,9 @@ class TableRules(RowRules):
             return None
         return owner[0][len(keys.prefix):] if index is None else owner[1]
 
-    def sweep(self, rows: RowTransaction, row_key: bytes, unfinished: Unfinished) -> bool:
-        """Removes a row that holds a key if it has expired; returns whether it had."""
-        if rows.get(self.layout, row_key) is not None:
+    def sweep(self, rows: RowTransaction | None, row_key: bytes, unfinished: Unfinished) -> bool:
+        """Removes a row that holds a key if it has expired by the clock of `rows`; returns whether it had."""
+        if rows is None or rows.get(self.layout, row_key) is not None:
             return False
         rules = self.layouts.rules(self.catalog, self.number, fires_triggers=False)
         return RowWriter(rules, rows.transaction.core, rows, rows.sequences, unfinished).delete_one(

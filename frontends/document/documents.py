@@ -1,10 +1,10 @@
 """The documents of one table inside one transaction: find, insert, replace, remove.
 
-    PlainDocuments      a collection, by core/_ext/rows/document_rows.pyx: from dict to bytes in one call
-    RowDocuments        any table, by the rows of core/tables: constraints, expiry, errors, SQL tables
+    PlainDocuments      a collection, from dict to bytes and back in one call
+    RowDocuments        any table, by rows of Python's values: SQL tables, foreign keys, and the errors for users
 
-Both do the same. PlainDocuments raises NotPlain for anything that it cannot do and for any failure: then the caller
-undoes the changes and runs the same call with RowDocuments. Nothing here begins or ends a transaction. """
+Both write through the row writer. After NotPlain or any other failure of PlainDocuments, the caller undoes the changes
+and runs the same call with RowDocuments. Nothing here begins or ends a transaction. """
 from __future__ import annotations
 
 import itertools
@@ -39,6 +39,7 @@ from phantomdb.frontends.document.tables import ID, DocumentTable, document_tabl
 from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.document_writer import DocumentWriter
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.engine import QueryEngine
@@ -299,14 +300,14 @@ class RowDocuments(Documents):
 
 class PlainDocuments(Documents):
     """A collection without foreign keys. `core`: the open transaction. `rows`: the same transaction if it has several
-    calls, whose clock decides for all of them which documents have expired."""
+    calls, whose clock decides for all of them which documents have expired. Without a `writer` it only reads."""
 
     def __init__(self, core: TransactionCore, engine: QueryEngine, table: DocumentTable,
-                 rows: RowTransaction | None = None) -> None:
+                 rows: RowTransaction | None = None, writer: DocumentWriter | None = None) -> None:
         super().__init__(engine, table)
         if table.plain is None:
             raise NotPlain
-        self.core, self.plain = core, table.plain
+        self.core, self.plain, self._writer = core, table.plain, writer
         self._clock = utc_now if rows is None else lambda: rows.now
 
     def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
@@ -370,13 +371,18 @@ class PlainDocuments(Documents):
         return sum(1 for _ in self.read(access, filter_, ())) if access.parts else int(
             self.scan(access, filter_).fetch(_ALL, COUNT))
 
+    @property
+    def writer(self) -> DocumentWriter:
+        if self._writer is None:
+            raise NotPlain
+        return self._writer
+
     def insert(self, document: Mapping[str, Any], *, validates: bool = True) -> Any:
         added: Document = document if type(document) is dict and ID in document else (
             {ID: document[ID], **document} if ID in document else self.table.with_id(document))
         self.table.check_id(added[ID])
         self.validate(added, validates)
-        if not self.plain.insert(self.core, added):
-            raise NotPlain
+        self.writer.insert(self.core, [added])
         self.changed_count += 1
         return added[ID]
 
@@ -390,8 +396,7 @@ class PlainDocuments(Documents):
             self.table.check_id(document[ID])
             check_size(document)
             added.append(document)
-        if self.plain.insert_many(self.core, added) < len(added):
-            raise NotPlain
+        self.writer.insert(self.core, added)
         self.changed_count += len(added)
         return [document[ID] for document in added]
 
@@ -405,15 +410,12 @@ class PlainDocuments(Documents):
         if self.table.validator is not None and values.encode(document) == values.encode(match.document):
             return False
         self.validate(document, validates, match.document)
-        changed = self.plain.replace(self.core, match.row_key, match.data, document)
-        if changed is None:
-            raise NotPlain
+        changed = self.writer.replace(self.core, match.row_key, match.data, document)
         self.changed_count += changed
-        return changed == 1
+        return changed
 
     def remove(self, match: Match) -> bool:
-        if not self.plain.delete(self.core, match.row_key, match.data):
-            raise NotPlain
+        self.writer.delete(self.core, match.row_key, match.data)
         self.changed_count += 1
         return True
 

@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.document_rows import DOCUMENTS, ROWS, STALE
+from phantomdb.core._ext.rows.document_writer import DocumentWriter
 from phantomdb.core._ext.rows.writes import begin
 from phantomdb.core.catalog.objects import IndexState
 from phantomdb.core.query.fast.statements import FastChange
@@ -33,12 +34,12 @@ EXACT = 1 << 53                          # from here on numbers in an index may 
 class FastCollection(FastChange):
     """The fast path of a collection whose rows the compiled code can read and write."""
 
-    __slots__ = ("_indexes", "_plain", "documents")
+    __slots__ = ("_indexes", "_plain", "_writer", "documents")
 
-    def __init__(self, catalog: Catalog, documents: DocumentTable) -> None:
+    def __init__(self, catalog: Catalog, documents: DocumentTable, writer: DocumentWriter) -> None:
         super().__init__(catalog, "", True, documents.table.id, lambda _core, _work: None)
         assert documents.plain is not None
-        self.documents, self._plain = documents, documents.plain
+        self.documents, self._plain, self._writer = documents, documents.plain, writer
         # path -> number of an index over this path alone, which has all documents
         self._indexes: dict[str, int] = {}
         if documents.layout.expiry is None:
@@ -52,7 +53,9 @@ class FastCollection(FastChange):
     def of(cls, session: Session, catalog: Catalog, table: Table) -> FastCollection | None:
         """The fast path of a collection; None: it has none."""
         documents = document_table(session.engine, table)
-        return None if documents.plain is None or catalog.referencing(table.id) else cls(catalog, documents)
+        if documents.plain is None or catalog.referencing(table.id):
+            return None
+        return cls(catalog, documents, DocumentWriter(session.engine.tables.layouts.rules(catalog, table.id)))
 
     def write(self, session: Session, work: Callable[[Documents], T]) -> tuple[T] | None:
         """Runs `work` in a transaction: (result,). None: nothing was changed, take the general path."""
@@ -60,7 +63,7 @@ class FastCollection(FastChange):
 
         def apply(core: TransactionCore, _parameters: Any, _rows: object = None) -> tuple[T]:
             nonlocal changed
-            documents = PlainDocuments(core, session.engine, self.documents, session.rows)
+            documents = PlainDocuments(core, session.engine, self.documents, session.rows, self._writer)
             documents.check = check_of(session)
             result = work(documents)
             changed = documents.changed_count
@@ -91,18 +94,18 @@ class FastCollection(FastChange):
         if len(filter_) != 1 or type(identity) not in PLAIN or self.documents.validator is not None or (
                 self.documents.layout.expiry is not None):
             return None
-        plain = self._plain
+        plain, writer = self._plain, self._writer
 
-        def apply(core: TransactionCore, _parameters: Any, _rows: object = None) -> tuple[int, int] | None:
+        def apply(core: TransactionCore, _parameters: Any, _rows: object = None) -> tuple[int, int]:
             entry = plain.get(core, identity, ROWS)
             if entry is None:
                 return 0, 0
             row_key, data, document, _ = entry
             if change is None:
-                return (1, 1) if plain.delete(core, row_key, data) else None
+                writer.delete(core, row_key, data)
+                return 1, 1
             check_size(new := change(document), document)
-            changed = plain.replace(core, row_key, data, new)
-            return None if changed is None else (1, changed)
+            return 1, int(writer.replace(core, row_key, data, new))
 
         counts: tuple[int, int] | None = self._run(session, apply, None)
         if counts is not None:

@@ -2,12 +2,10 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..storage.transaction cimport TransactionCore
 from ..values.field_path cimport PathReader
 from ..values.key_tuple cimport KeyCodec, KeyColumn
 from ..values.scalars cimport Buffer
 from .matcher cimport Matcher, Subject
-from .writes cimport WrittenKeys
 
 cdef struct Entries:
     Buffer bytes                     # whole keys, back to back
@@ -47,12 +45,6 @@ cdef int identify(const KeyColumn *column, const char *row_key, size_t row_key_s
 # Adds the entries of a document in all `indexes`, a list of DocumentIndex. False: one index would get too many.
 cdef bint gather_entries(list indexes, const KeyColumn *id_column, const char *fields, size_t size, const char *row_key,
                          size_t row_key_size, Entries *out) except -1
-# Whether all unique keys among the entries are free. `written`: as for is_taken.
-cdef bint are_free(TransactionCore core, const Entries *entries, WrittenKeys *written) except -1
-cdef int put_entries(TransactionCore core, const Entries *entries, const char *row_key, size_t row_key_size) except -1
-cdef int delete_entries(TransactionCore core, const Entries *entries) except -1
-# Updates the entries of a changed document. False: a unique key is taken, and nothing was written.
-cdef bint exchange_entries(TransactionCore core, const Entries *before, const Entries *now, bytes row_key) except -1
 
 cdef class DocumentIndex:            # constant after construction
     cdef bytes prefix                # of all its keys: ROWS_PREFIX and its id
@@ -75,4 +67,4 @@ cdef class DocumentIndex:            # constant after construction
     cdef int end(self, bint is_distinct, Entries *out) noexcept nogil
 
 cdef enum:
-    ENTRIES_REFUSED = 1              # the general path must do it, as for too many entries
+    ENTRIES_REFUSED = 1              # Python must make them: there are too many, or they are arrays

@@ -10,15 +10,13 @@ An index that is not multi-key treats an array as one value.
 Keys are enumerated recursively: each value of the first part is combined with all values of the second, and so on, in
 one buffer that grows and shrinks. A part without any value is NULL.
 """
-from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcmp
 
-from ..storage.block cimport KIND_DELETE, KIND_PUT
 from ..storage.status cimport CORRUPTION, NO_OFFSET, fail
-from ..storage.transaction cimport TransactionCore
 from ..values.document cimport Container, container_find, container_open, container_piece
 from ..values.field_path cimport FieldPath, PathReader
 from ..values.key_tuple cimport KEY_NULL_FIRST, KeyCodec, KeyColumn, key_append, key_append_null, key_read
@@ -27,7 +25,6 @@ from ..values.scalars cimport (Buffer, VALUE_ANY, VALUE_ARRAY, VALUE_JSON, VALUE
                                buffer_free, buffer_init, is_scalar)
 from .matcher cimport Matcher, Subject, matcher_checked, matcher_test
 from .row_reader cimport ROWS_PREFIX
-from .writes cimport WrittenKeys, add, is_taken
 
 cdef enum:
     STACK_BYTES = 256
@@ -210,7 +207,7 @@ cdef class DocumentIndex:
         return status if status < 0 else buffer_append(&out.ends, <const char *> &end, sizeof(size_t))
 
 
-# -------------------------------------------------------------------- written
+# -------------------------------------------------------------------- in all indexes
 
 cdef bint gather_entries(list indexes, const KeyColumn *id_column, const char *fields, size_t size, const char *row_key,
                          size_t row_key_size, Entries *out) except -1:
@@ -231,63 +228,3 @@ cdef bint gather_entries(list indexes, const KeyColumn *id_column, const char *f
     finally:
         buffer_free(&id)
         buffer_free(&ends)
-
-
-cdef bint are_free(TransactionCore core, const Entries *entries, WrittenKeys *written) except -1:
-    cdef const char *entry
-    cdef size_t size, i
-    for i in range(entries_count(entries)):
-        if entry_at(entries, i, &entry, &size) and is_taken(core, entry, size, written):
-            return False
-    return True
-
-
-cdef int put_entries(TransactionCore core, const Entries *entries, const char *row_key, size_t row_key_size) except -1:
-    cdef const char *entry
-    cdef size_t size, i
-    for i in range(entries_count(entries)):
-        if entry_at(entries, i, &entry, &size):
-            add(core, KIND_PUT, entry, size, row_key, row_key_size)
-        else:
-            add(core, KIND_PUT, entry, size, NULL, 0)
-    return 0
-
-
-cdef int delete_entries(TransactionCore core, const Entries *entries) except -1:
-    cdef const char *entry
-    cdef size_t size, i
-    for i in range(entries_count(entries)):
-        entry_at(entries, i, &entry, &size)
-        add(core, KIND_DELETE, entry, size, NULL, 0)
-    return 0
-
-
-cdef dict as_dict(const Entries *entries, bytes row_key):
-    """Whole key -> value."""
-    cdef const char *entry
-    cdef size_t size, i
-    cdef bint is_distinct
-    cdef dict by_key = {}
-    for i in range(entries_count(entries)):
-        is_distinct = entry_at(entries, i, &entry, &size)
-        by_key[PyBytes_FromStringAndSize(entry, size)] = row_key if is_distinct else b""
-    return by_key
-
-
-cdef bint exchange_entries(TransactionCore core, const Entries *before, const Entries *now, bytes row_key) except -1:
-    if before.bytes.size == now.bytes.size and before.ends.size == now.ends.size and (
-            memcmp(before.bytes.data, now.bytes.data, now.bytes.size) == 0) and (
-            memcmp(before.ends.data, now.ends.data, now.ends.size) == 0):
-        return True                                         # nearly always
-    cdef dict old = as_dict(before, row_key), new = as_dict(now, row_key)
-    cdef dict added = {entry: value for entry, value in new.items() if entry not in old}
-    for entry, value in added.items():
-        if value and is_taken(core, PyBytes_AS_STRING(entry), PyBytes_GET_SIZE(entry), NULL):
-            return False
-    for entry in old:
-        if entry not in new:
-            add(core, KIND_DELETE, PyBytes_AS_STRING(entry), PyBytes_GET_SIZE(entry), NULL, 0)
-    for entry, value in added.items():
-        add(core, KIND_PUT, PyBytes_AS_STRING(entry), PyBytes_GET_SIZE(entry), PyBytes_AS_STRING(value),
-            PyBytes_GET_SIZE(value))
-    return True

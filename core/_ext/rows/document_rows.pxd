@@ -1,14 +1,12 @@
-# Documents of a collection, from dict to key, record and index entries, and back.
+# Documents of a collection, from key and record to dict.
 from libc.stdint cimport uint32_t
 from libc.stddef cimport size_t
 
 from ..storage.engine cimport Engine
 from ..storage.scan cimport Scan
-from ..storage.transaction cimport TransactionCore
 from ..values.key_tuple cimport KeyColumn
 from ..values.scalars cimport Buffer
 from .document_index cimport DocumentIndex, Entries
-from .writes cimport WrittenKeys
 
 cdef enum Form:                      # what a read returns for a document
     FORM_COUNT = 0                   # nothing: how many there are
@@ -21,10 +19,7 @@ cdef class DocumentRows:             # constant after construction
     cdef bytes prefix                # of all keys of the collection
     cdef KeyColumn id_column
     cdef list indexes
-    cdef bint keep_id(self, const char *id, size_t size) noexcept
-    cdef int put_document(self, dict document, Buffer *key, Buffer *record, Buffer *id) except -1
     cdef dict document(self, const char *row_key, size_t row_key_size, const char *fields, size_t size,
                        tuple projection)
-    cdef bint insert_one(self, TransactionCore core, dict document, WrittenKeys *written) except -1
     cdef int entries_of_rows(self, Scan scan, uint32_t first, size_t skipped, DocumentIndex index, Entries *out,
                              Buffer *ends) noexcept nogil

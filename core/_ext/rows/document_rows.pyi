@@ -25,15 +25,6 @@ class DocumentRows:
     def equal(self, index_number: int, value: object, most: int, version: bytes) -> Any:
         """The documents that have `value` in a single-part index, as of the newest commit. STALE: there are more than
         `most`, or the catalog's version row differs from `version`."""
-    def insert(self, core: TransactionCore, document: dict[str, Any]) -> bool:
-        """False: a unique key is taken, or an index is not plain; nothing was written."""
-    def insert_many(self, core: TransactionCore, documents: list[dict[str, Any]]) -> int:
-        """How many were written: fewer than all when insert() would refuse the next."""
-    def replace(self, core: TransactionCore, row_key: bytes, old: bytes, document: dict[str, Any]) -> int | None:
-        """Replaces the document at `row_key`, whose encoded fields are `old`; its _id stays. Returns 1; 0 if nothing
-        changed; None where insert() would refuse."""
-    def delete(self, core: TransactionCore, row_key: bytes, old: bytes) -> bool:
-        """False: an index is not plain."""
     def add_entries(self, core: TransactionCore, index: DocumentIndex, start: bytes, stop: bytes,
                     limit: int | None = None) -> tuple[int, bytes] | None:
         """Adds the entries in `index` for up to `limit` documents of the range. Returns the number of documents and the

@@ -1,4 +1,4 @@
-"""Documents of a collection, written and read in one call: a dict becomes key, record and index entries, and back.
+"""Documents of a collection, read in one call: key and record become a dict. document_writer.pyx writes them.
 
     t | collection | _id                      -> record of one field, an object with the other members
     t | index | value ... | row key           -> (empty); a unique one: t | index | value ... -> row key
@@ -7,33 +7,25 @@
 An _id that its key cannot restore exactly (a float, a decimal, a long, an object) is also the first member of the object.
 The last kind of entry sorts before or after all values of the first part. It tells whether an index has arrays: without
 any, a range may have two bounds, and the index's order is the order of the documents.
-
-This mirrors core/tables/layout.py and writer.py for flexible tables; tests compare the two. A complex case is refused
-before anything is written, and the caller takes the general path, which raises the errors.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
+from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free
-from libc.string cimport memcmp
 
 from . import row_reader as _row_reader
-from ..storage.block cimport KIND_DELETE, KIND_PUT
+from ..storage.block cimport KIND_PUT
 from ..storage.engine cimport Engine
 from ..storage.hashing cimport key_hash
-from ..storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES, key_too_long
-from ..storage.platform cimport get_u64
+from ..storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
 from ..storage.scan cimport Row, Scan
 from ..storage.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
 from ..storage.transaction cimport TransactionCore
-from ..storage.write_set cimport write_set_count
-from ..values.document cimport document_append_bson, document_append_fields, document_to_bson, document_to_fields
+from ..values.document cimport document_append_bson, document_to_bson, document_to_fields
 from ..values.key_tuple cimport KeyCodec, key_append, key_read
-from ..values.scalars cimport (Buffer, VALUE_ANY, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, buffer_append, buffer_byte,
-                               buffer_free, buffer_init, fits_32, is_scalar)
-from .document_index cimport (DocumentIndex, Entries, are_free, delete_entries, entries_count, entries_free,
-                              entries_init, entry_at, exchange_entries, fields_of, first_id, gather_entries, identify,
-                              put_entries)
+from ..values.scalars cimport Buffer, VALUE_ANY, buffer_append, buffer_free, buffer_init
+from .document_index cimport (DocumentIndex, Entries, entries_count, entries_free, entries_init, entry_at, fields_of,
+                              identify)
 from .matcher cimport Subject, matcher_checked
 from .row_reader cimport ROWS_PREFIX, ROW_STACK_BYTES, _RowKeys, _Rows, is_current, read_committed, read_own
 from .writes cimport WrittenKeys, add, is_taken
@@ -45,7 +37,6 @@ ROWS = FORM_ROWS
 
 cdef enum:
     STACK_BYTES = 256
-    FIELDS_RECORD = 0x08             # first byte of a record of one field (record.pyx)
 
 
 cdef inline int checked(int status) except -1:
@@ -64,23 +55,6 @@ cdef class DocumentRows:
         if keys.count != 1 or keys.column_array[0].kind != VALUE_ANY:
             raise ValueError("the key of a collection is one value of any kind")
         self.id_column = keys.column_array[0]
-
-    cdef bint keep_id(self, const char *id, size_t size) noexcept:
-        cdef int kind = <uint8_t> id[0]
-        if kind == VALUE_INT:                               # a small long is padded (document.pyx)
-            return size == 1 + 8 and fits_32(<int64_t> get_u64(id + 1))
-        return kind == VALUE_FLOAT or kind == VALUE_DECIMAL or not is_scalar(kind)
-
-    cdef int put_document(self, dict document, Buffer *key, Buffer *record, Buffer *id) except -1:
-        """Whole key, record and encoded _id."""
-        checked(buffer_append(key, PyBytes_AS_STRING(self.prefix), PyBytes_GET_SIZE(self.prefix)))
-        document_append_bson(document["_id"], id)
-        checked(key_append(&self.id_column, id.data, id.size, key))
-        if key.size > MAX_KEY_BYTES + PREFIX_BYTES:
-            key_too_long()
-        checked(buffer_byte(record, FIELDS_RECORD))
-        document_append_fields(document, self.keep_id(id.data, id.size), record)
-        return 0
 
     cdef dict document(self, const char *row_key, size_t row_key_size, const char *fields, size_t size,
                        tuple projection):
@@ -190,103 +164,6 @@ cdef class DocumentRows:
             self.engine.close_snapshot(snapshot)
             buffer_free(&id)
             buffer_free(&record)
-
-    def insert(self, TransactionCore core not None, dict document not None):
-        core.require_open()
-        return self.insert_one(core, document, NULL)
-
-    def insert_many(self, TransactionCore core not None, list documents not None):
-        cdef WrittenKeys own
-        cdef WrittenKeys *written = &own if write_set_count(core.writes) == 0 else NULL
-        cdef Py_ssize_t count = 0
-        core.require_open()
-        own.slots, own.size, own.count = NULL, 0, 0
-        try:
-            for document in documents:
-                if not self.insert_one(core, document, written):
-                    break
-                count += 1
-        finally:
-            free(own.slots)
-        return count
-
-    cdef bint insert_one(self, TransactionCore core, dict document, WrittenKeys *written) except -1:
-        cdef char key_storage[STACK_BYTES]
-        cdef char id_storage[STACK_BYTES]
-        cdef char record_storage[ROW_STACK_BYTES]
-        cdef size_t skipped = PyBytes_GET_SIZE(self.prefix)
-        cdef Buffer key, id, record
-        cdef Entries entries
-        buffer_init(&key, key_storage, STACK_BYTES)
-        buffer_init(&id, id_storage, STACK_BYTES)
-        buffer_init(&record, record_storage, ROW_STACK_BYTES)
-        entries_init(&entries)
-        try:
-            self.put_document(document, &key, &record, &id)
-            if is_taken(core, key.data, key.size, written):
-                return False
-            if self.indexes:
-                if not gather_entries(self.indexes, &self.id_column, record.data + 1, record.size - 1,
-                                      key.data + skipped, key.size - skipped, &entries) or (
-                        not are_free(core, &entries, written)):
-                    return False
-            add(core, KIND_PUT, key.data, key.size, record.data, record.size)
-            put_entries(core, &entries, key.data + skipped, key.size - skipped)
-            return True
-        finally:
-            buffer_free(&key)
-            buffer_free(&id)
-            buffer_free(&record)
-            entries_free(&entries)
-
-    def replace(self, TransactionCore core not None, bytes row_key not None, bytes old not None,
-                dict document not None):
-        cdef char storage[ROW_STACK_BYTES]
-        cdef Buffer record
-        cdef Entries before, now
-        cdef bytes key = self.prefix + row_key
-        cdef const char *p
-        cdef size_t size
-        core.require_open()
-        buffer_init(&record, storage, ROW_STACK_BYTES)
-        entries_init(&before)
-        entries_init(&now)
-        try:
-            checked(buffer_byte(&record, FIELDS_RECORD))
-            document_append_fields(document, first_id(PyBytes_AS_STRING(old), PyBytes_GET_SIZE(old), &p, &size) == 1,
-                                   &record)
-            if record.size - 1 == <size_t> PyBytes_GET_SIZE(old) and (
-                    memcmp(record.data + 1, PyBytes_AS_STRING(old), record.size - 1) == 0):
-                return 0
-            if self.indexes:
-                p, size = PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key)
-                if not gather_entries(self.indexes, &self.id_column, PyBytes_AS_STRING(old), PyBytes_GET_SIZE(old), p,
-                                      size, &before) or (
-                        not gather_entries(self.indexes, &self.id_column, record.data + 1, record.size - 1, p, size,
-                                           &now)) or (
-                        not exchange_entries(core, &before, &now, row_key)):
-                    return None
-            add(core, KIND_PUT, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), record.data, record.size)
-            return 1
-        finally:
-            buffer_free(&record)
-            entries_free(&before)
-            entries_free(&now)
-
-    def delete(self, TransactionCore core not None, bytes row_key not None, bytes old not None):
-        cdef bytes key = self.prefix + row_key
-        cdef Entries entries
-        core.require_open()
-        entries_init(&entries)
-        try:
-            if not gather_entries(self.indexes, &self.id_column, PyBytes_AS_STRING(old), PyBytes_GET_SIZE(old),
-                                  PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key), &entries):
-                return False
-            delete_entries(core, &entries)
-            add(core, KIND_DELETE, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), NULL, 0)
-            return True
-        finally:
-            entries_free(&entries)
 
     def add_entries(self, TransactionCore core not None, DocumentIndex index not None, bytes start not None,
                     bytes stop not None, limit=None):

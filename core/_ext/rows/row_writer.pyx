@@ -117,7 +117,8 @@ cdef class RowWriter:
         self.core.require_open()
         work.written = &work.hashes if has_many and write_set_count(self.core.writes) == 0 else NULL
         work.mark, work.is_disturbed = write_set_mark(self.core.writes), False
-        self.free_keys, self.known_parents = (FreeKeys(), set()) if has_many else (None, None)
+        self.free_keys = FreeKeys() if has_many else None
+        self.known_parents = set() if has_many else None
         return 0
 
     cdef void end(self, Work *work) noexcept:
