@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from starlette.requests import HTTPConnection, Request
 
-from phantomdb.core.errors import NotLeader, PhantomError
+from phantomdb.core.errors import PhantomError
 from phantomdb.core.query import context
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import StatementCancelled, StatementTimeout
@@ -33,6 +33,7 @@ from phantomdb.protocol.errors import Overloaded
 from phantomdb.server.admission.quotas import Capacity, Place, Quota
 from phantomdb.server.admission.turns import Turn
 from phantomdb.server.callers import Callers
+from phantomdb.server.cluster.request_term import in_term
 from phantomdb.server.leases import Lease, Leases
 
 if TYPE_CHECKING:
@@ -229,29 +230,13 @@ class RequestSession:
         session.within = self._cancellation
         try:
             # for reads outside a statement, such as a document cursor's
-            with self._in_term(), context.use(context.StatementContext(cancellation=self._cancellation)):
+            with (in_term(self._term, session, self._cancellation),
+                  context.use(context.StatementContext(cancellation=self._cancellation))):
                 yield session
         finally:
             session.within = None
             if lease is None:
                 session.close()
-
-    @contextmanager
-    def _in_term(self) -> Iterator[None]:
-        """Ends the block's statements with NotLeader when this node stops leading."""
-        if self._term is None:
-            yield
-            return
-        forget = self._term.watch(self._cancellation.cancel)
-        try:
-            self._term.require()
-            yield
-        except StatementCancelled:
-            if self._term.is_over:
-                raise NotLeader("this node stopped leading while the request ran") from None
-            raise
-        finally:
-            forget()
 
     def work(self, work: Work[T], turn: Turn | None) -> T:
         thread.on_wait = None if turn is None else turn.set_blocked

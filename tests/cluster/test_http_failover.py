@@ -106,6 +106,17 @@ def test_a_running_request_ends_with_the_term(cluster: Cluster) -> None:
         assert (answer.result().status_code, answer.result().json()["error"]["code"]) == (503, "not_leader")
 
 
+def test_a_forwarded_request_that_has_done_nothing_goes_on_at_the_next_leader(cluster: Cluster) -> None:
+    cluster.sql(1, "CREATE SEQUENCE tries")
+    with ThreadPoolExecutor() as threads:
+        answer = threads.submit(cluster.sql, 3, "INSERT INTO note VALUES ('once');"
+                                "SELECT pg_sleep(CASE nextval('tries') WHEN 1 THEN 600 ELSE 0 END)")
+        eventually(lambda: cluster.sql(1, "SELECT is_called FROM tries").json()["rows"] == [[True]])
+        cluster.lead(2)
+        assert answer.result().status_code == 200
+    assert cluster.sql(3, "SELECT * FROM note").json()["rows"] == [["once"]]
+
+
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 def test_a_transaction_is_gone_when_its_leader_returns(cluster: Cluster, isolation: str) -> None:
     url = f"{cluster.servers[2].http}/transactions"

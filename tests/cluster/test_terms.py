@@ -14,8 +14,10 @@ from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.errors import CommitUnknown, NotLeader
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
 from phantomdb.core.tables.temporary import left_ids
+from phantomdb.server.cluster.request_term import in_term
 
 MEMBERS = Members(voters=(1, 2), newest_id=2)
 SCHEMA = """
@@ -219,6 +221,18 @@ def test_a_commit_without_a_majority_is_answered_soon_after_the_step_down(pair: 
     eventually(lambda: pair.logs[0].last > last)
     pair.logs[0].follow()
     assert isinstance(waiting.exception(20), CommitUnknown)              # its own time limit is 30 s
+
+
+@pytest.mark.parametrize(("text", "error"), [
+    ("SELECT 1", NotLeader), ("BEGIN; UPDATE account SET balance = 0", NotLeader),
+    ("UPDATE account SET balance = 0", CommitUnknown), ("INSERT INTO account VALUES (2)", CommitUnknown)])
+def test_a_request_says_not_leader_only_if_it_has_done_nothing(pair: Pair, text: str, error: type[Exception]) -> None:
+    sql = pair.session()
+    sql.session.within = cancellation = Cancellation()
+    with pytest.raises(error), in_term(pair.dbs[0].store.term, sql.session, cancellation):
+        sql.execute(text)
+        pair.elect(1)
+        sql.execute("SELECT pg_sleep(600)")
 
 
 def test_the_next_leader_finishes_what_the_last_one_left(pair: Pair) -> None:

@@ -10,4 +10,5 @@
     comparison.py    finds a node whose data differs, by digests (digest.py), and has it rebuilt
     status.py        the cluster as one node sees it; figures.py and operations.py show that over HTTP
     relay.py         forwards HTTP to the leader, and waits for none that has a successor (succession.py)
+    request_term.py  ends an HTTP request's statements with the term
 """

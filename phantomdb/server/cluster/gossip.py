@@ -63,12 +63,18 @@ class Gossip:
             address = f"phantomdb://{address}?server={public_of(secret_of(self._served.secrets / SECRET_FILE))}"
         return ask_once(nodes_at(address), what, self._identity.passwords[0], *arguments)
 
-    def tick(self, now: float) -> None:
-        others, raft = self.others(), self._node.raft
+    def missing(self) -> list[str]:
+        """The addresses of the nodes that this leader has lost; of all others if there is no leader."""
+        raft = self._node.raft
         leading = raft.leading
-        due = [address for replica, address in others.items() if not raft.leader or (
-            leading is not None and (peer := leading.peers.get(replica)) is not None and peer.is_lost)]
-        if others and now >= self._next_s:
+        lost = [] if leading is None else [peer.replica for peer in list(leading.peers.values()) if peer.is_lost]
+        if raft.leader and not lost:
+            return []
+        return [address for replica, address in self.others().items() if not raft.leader or replica in lost]
+
+    def tick(self, now: float) -> None:
+        due = self.missing()
+        if now >= self._next_s and (others := self.others()):
             self._turn, self._next_s = self._turn + 1, now + EXCHANGE_S
             due.append([*others.values()][self._turn % len(others)])
         self.exchange(due)

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from phantomdb.protocol.servers import Target
     from phantomdb.server.cluster.served import ServedDatabase
 
-TICK_S = 0.1
+TICK_S, CALM_TICK_S = 0.1, 0.34          # the second while there is a leader, and no node is lost
 LOOK_S = 1.0                             # between checks of the voters
 ELECTION_S = 1.8                         # after the loss of a leader, calls wait so long for the next one
 CATCH_UP_S = 4.0                         # how long a call waits until this node has all commits
@@ -107,11 +107,11 @@ class Member:
     def close(self) -> None:
         self._is_ending.set()
         self.gossip.close()
+        if self.node.raft.leading and self.node.failure is None:
+            self.node.hand_over(GOODBYE_S)                   # first: the threads may wait for a node that hangs
         for thread in self._threads:
             if thread.ident is not None:                     # else start() has failed before it
                 thread.join()
-        if self.node.raft.leading and self.node.failure is None:
-            self.node.hand_over(GOODBYE_S)
         self.node.stop()
 
     def _replace(self, arrival: IncomingCheckpoint) -> LocalStore:
@@ -259,7 +259,8 @@ class Member:
 
     def _tend(self) -> None:
         next_look = 0.0
-        while not self._is_ending.wait(TICK_S):
+        while not self._is_ending.wait(TICK_S if self.gossip.missing() or self.node.raft.members.learners else
+                                       CALM_TICK_S):
             now, raft = time.monotonic(), self.node.raft
             if self.node.failure is not None:
                 self._served.fail(_explained(self.node.failure))

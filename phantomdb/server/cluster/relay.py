@@ -56,6 +56,8 @@ IDLE_S = 2.0                             # below uvicorn's 5 s, or the leader mi
 _OF_CONNECTION = {b"connection", b"keep-alive", b"proxy-connection", b"te", b"trailer", b"transfer-encoding",
                   b"upgrade", b"date", PASSED_ON}
 _OF_HANDSHAKE = b"sec-websocket-"
+UNAVAILABLE = 503
+_NOT_LEADER = re.compile(rb'\{"error":\{"code":"not_leader"')            # how failures.answer() begins
 SERVICE_RESTART = 1012                   # the close code that tells a WebSocket client to reconnect
 _ROUTE = SimpleNamespace(path="passed on")                   # for log and metrics
 
@@ -194,17 +196,20 @@ class Relay:
                 scope["method"], url, headers=[*_passed(scope["headers"]), (PASSED_ON, _mark(attempt.term))],
                 content=body.parts(), extensions={"timeout": {"connect": CONNECT_S}, "trace": attempt.trace},
             ) as answer:
-                if answer.status == NotMe.status:
+                # Older versions say not_leader even after a part of the request has taken effect.
+                refusal = await answer.aread() if answer.status == UNAVAILABLE and attempt.after is not None else None
+                if answer.status == NotMe.status or (refusal is not None and _NOT_LEADER.match(refusal)):
                     attempt.is_sent = False
                     return
                 headers = [one for one in _passed(answer.headers) if not one[0].startswith(b"access-control-")]
                 scope["state"]["is_endless"] = any(value.startswith(b"text/event-stream") for _, value in headers)
                 attempt.is_answered = True
                 await send({"type": "http.response.start", "status": answer.status, "headers": headers})
-                async for part in answer.aiter_stream():
-                    await send({"type": "http.response.body", "body": part, "more_body": True})
+                if refusal is None:
+                    async for part in answer.aiter_stream():
+                        await send({"type": "http.response.body", "body": part, "more_body": True})
                 attempt.is_whole = True
-                await send({"type": "http.response.body", "body": b""})
+                await send({"type": "http.response.body", "body": refusal or b""})
 
     # ---------------------------------------------------------------- WebSockets
 

@@ -7,9 +7,12 @@ from phantomdb.core.query import context
 from phantomdb.core.query.cancellation import Cancellation
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from phantomdb.core.errors import PhantomError
     from phantomdb.core.frontend_types import Connection, WireFrontend
     from phantomdb.core.query.session import Session
+    from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 
@@ -26,6 +29,8 @@ class PluginConversation:
         self._connection: Connection | None = None
         self._sessions: list[Session] = []
         self._running = Cancellation()                       # of the request that runs
+        self._term: Term | None = None
+        self._forget_term: Callable[[], object] = lambda: None
         self.is_open, self.pending_bytes = True, 0
 
     def receive(self, data: bytes) -> bytes:
@@ -42,7 +47,7 @@ class PluginConversation:
 
     def _answer(self, data: bytes) -> bytes:
         if self._server.home is not None:
-            self._server.home.require()
+            self._join(self._server.home.require())
         for session in self._sessions:
             session.within = self._running
         # for reads outside a statement, such as a document cursor's
@@ -52,6 +57,13 @@ class PluginConversation:
         self.is_open = self._connection.is_open
         self._client.set_in_transaction(any(session.in_transaction for session in self._sessions))
         return answer
+
+    def _join(self, term: Term | None) -> None:
+        """A connection's sessions belong to the term of its first request. Raises NotLeader once that is over."""
+        if self._term is None and term is not None:
+            self._term, self._forget_term = term, term.watch(self.interrupt)
+        if self._term is not None:
+            self._term.require()
 
     def _log_in(self, key: str | None) -> Session:
         name, role, _ = self._client.log_in(key, is_key_meant=key is not None)
@@ -71,6 +83,7 @@ class PluginConversation:
         self._running.cancel()
 
     def close(self) -> None:
+        self._forget_term()
         for session in self._sessions:
             session.close()
         self._client.set_in_transaction(False)

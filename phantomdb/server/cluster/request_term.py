@@ -1,0 +1,61 @@
+"""An HTTP request runs in one term, and its error tells truly whether it may be sent again."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from phantomdb.core.errors import CommitUnknown, NotLeader
+from phantomdb.core.query.errors import StatementCancelled
+from phantomdb.core.storage.transactions import KeyTransaction
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.query.cancellation import Cancellation
+    from phantomdb.core.query.session import Session
+    from phantomdb.core.storage.term import Term
+
+
+class _Effects:
+    """A session's commit hooks, which note whether it has committed any write."""
+
+    def __init__(self) -> None:
+        self._had_any = False
+        self._last: TransactionCore | None = None
+
+    @property
+    def are_any(self) -> bool:
+        return self._had_any or (self._last is not None and self._last.commit_timestamp is not None)
+
+    def begin(self) -> None:
+        """A transaction begins: nothing to do."""
+
+    def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool) -> bool:
+        core = transaction.core if isinstance(transaction, KeyTransaction) else transaction
+        if core.write_count:
+            self._had_any, self._last = self.are_any, core
+        return False
+
+
+@contextmanager
+def in_term(term: Term | None, session: Session, cancellation: Cancellation) -> Iterator[None]:
+    """Stops the block's statements when the term ends. It then raises NotLeader if nothing was committed, otherwise
+    CommitUnknown. With None it does nothing."""
+    if term is None:
+        yield
+        return
+    effects = _Effects()
+    session.commits = session.commits or effects             # a transaction of several requests has a receipt instead
+    forget = term.watch(cancellation.cancel)
+    try:
+        term.require()
+        yield
+    except (NotLeader, StatementCancelled):
+        if not term.is_over:
+            raise
+        if effects.are_any:
+            raise CommitUnknown("this node stopped leading when the request had taken effect, wholly or in "
+                                "part") from None
+        raise NotLeader("this node stopped leading while the request ran") from None
+    finally:
+        forget()
