@@ -9,6 +9,7 @@ docs/protocol.md has the rule, under "Silence and slowness".
 from __future__ import annotations
 
 import contextlib
+import errno
 import fcntl
 import itertools
 import struct
@@ -35,6 +36,11 @@ SILENCE_MAX_S = 60.0
 HINTS_MAX = 5                            # redirects before pausing between them
 HINT_PAUSE_S = 0.05
 ELECTION_TIMEOUT_S = 5.0                 # for finding a leader
+
+
+def is_out_of_files(error: PhantomError) -> bool:
+    """Whether it is this process that cannot have another socket."""
+    return error.errno in (errno.EMFILE, errno.ENFILE)
 
 
 class _Found(NamedTuple):
@@ -77,8 +83,11 @@ class Dialer:
         servers, greeting = self.target.servers, {**greeting, **self.target.options}
         if isinstance(servers, FolderServer):
             if servers.in_order():
-                with contextlib.suppress(ConnectionLost):
+                try:
                     return await self._dial_any(driver, greeting)
+                except ConnectionLost as error:
+                    if is_out_of_files(error):
+                        raise
             await driver.slowly(servers.find)
         deadline = time.monotonic() + ELECTION_TIMEOUT_S
         for hints in itertools.count(1):
@@ -110,7 +119,9 @@ class Dialer:
                 self.is_cluster = bool(welcome.nodes)
                 return transport, welcome
         first, *others = errors.values()
-        raise ConnectionLost("; ".join(map(str, errors.values()))) if others else first
+        if not others or is_out_of_files(first):
+            raise first
+        raise ConnectionLost("; ".join(map(str, errors.values())))
 
     async def _greet(self, server: Server, driver: Driver, greeting: dict[str, Any], patience: Patience
                      ) -> tuple[Transport, Welcome]:

@@ -10,7 +10,7 @@ from collections import deque
 
 from phantomdb.client import pages
 from phantomdb.client.connection import CALLING, IDLE, PAUSE_S, Connection
-from phantomdb.client.dialing import Dialer
+from phantomdb.client.dialing import Dialer, is_out_of_files
 from phantomdb.client.servers import FolderServer
 from phantomdb.client.turns import Turns
 from phantomdb.core.errors import DatabaseClosed, PhantomError
@@ -69,8 +69,8 @@ class Pool:
             try:
                 await connection.open()
                 return
-            except ConnectionLost:
-                if time.monotonic() >= deadline_s:
+            except ConnectionLost as error:
+                if time.monotonic() >= deadline_s or is_out_of_files(error):
                     raise
             await self.driver.sleep(PAUSE_S)
 

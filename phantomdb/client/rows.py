@@ -36,8 +36,8 @@ class _Spilled(NamedTuple):
 class RemoteRows:
     """The source of a Result."""
 
-    def __init__(self, names: Sequence[str], types: Sequence[Type], first: Items, rest: Rest, again: Again | None
-                 ) -> None:
+    def __init__(self, names: Sequence[str], types: Sequence[Type], first: Items, rest: Rest | None,
+                 again: Again | None) -> None:
         self._names, self._types = names, types
         self._again = again                                  # until the program has seen a row
         self._file: IO[bytes] | None = None
@@ -53,6 +53,10 @@ class RemoteRows:
     def __del__(self) -> None:
         if self._file is not None:
             self._file.close()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A copy has all pages."""
+        return _whole, (self._names, self._types, list(self._all()))
 
     # ---------------------------------------------------------------- fetching
 
@@ -142,6 +146,12 @@ class RemoteRows:
         from phantomdb.core.query.vector.arrow_rows import table_of
         rows = [row for page in pages for row in rows_of(self._names, self._types, page)]
         return table_of(self._names, self._types, rows, is_for_users=True)
+
+
+def _whole(names: Sequence[str], types: Sequence[Type], pages: list[Items]) -> RemoteRows:
+    rows = RemoteRows(names, types, pages[0], None, None)
+    rows._pages += pages[1:]
+    return rows
 
 
 class _Parts:

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import asyncio
+import copy
 import tracemalloc
 from contextlib import closing
 
@@ -81,6 +82,12 @@ def test_a_result_outlives_what_follows(served: Served) -> None:
             assert txn.sql("SELECT count(*) FROM item").scalar() == 0
             assert plain.fetchmany(300) == inside.fetchmany(300) == ALL[:300]
     assert list(plain) == inside.fetchall() == ALL[300:] and sorted(returned) == ALL
+
+
+@pytest.mark.parametrize("query", QUERIES)
+def test_a_result_can_be_copied(served: Served, query: str) -> None:
+    with phantomdb.connect(served.url) as db:
+        assert copy.deepcopy(db.sql(query)).fetchall() == ALL
 
 
 def test_a_dropped_result_is_freed_on_the_server(served: Served) -> None:

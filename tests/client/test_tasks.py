@@ -16,6 +16,8 @@ from sqlalchemy.ext.asyncio import create_async_engine
 
 import phantomdb
 from phantomdb.client.awaited import AsyncDatabase, tasks
+from phantomdb.protocol.errors import Overloaded
+from phantomdb.server.node.calls import Calls
 
 registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")         # the entry point needs an installation
 SLOW = "SELECT pg_sleep(600)"
@@ -147,6 +149,26 @@ def test_tasks_that_wait_for_one_in_the_queue_let_it_in(served: Served, monkeypa
         await asyncio.gather(*(meet() for _ in range(10)))
 
     run(served.url, program)
+
+
+def test_tasks_share_as_many_connections_as_the_server_allows(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
+    hello = Calls.call_hello
+
+    def limited(calls: Calls, greeting: dict[str, Any]) -> Any:
+        if len(welcome) >= 3:
+            raise Overloaded
+        welcome.append(calls)
+        return hello(calls, greeting)
+
+    async def twice(db: AsyncDatabase, number: int) -> None:
+        await db.sql("SELECT 1")
+        await asyncio.sleep(0.01)
+        await db.sql("INSERT INTO item VALUES (?, 0)", [number])
+
+    welcome: list[Calls] = []
+    monkeypatch.setattr(Calls, "call_hello", limited)
+    run(served.url, lambda db: asyncio.gather(*(twice(db, number) for number in range(10))))
+    assert served.ids() == list(range(10))
 
 
 def test_subscriptions_need_no_thread(served: Served) -> None:

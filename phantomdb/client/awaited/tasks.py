@@ -14,7 +14,6 @@ Thousands of tasks must not mean thousands of sockets, so
 from __future__ import annotations
 
 import asyncio
-import errno
 import resource
 import threading
 from collections import deque
@@ -24,6 +23,7 @@ from typing import Any
 
 from phantomdb.client.awaited.driver import ASYNCIO, wake
 from phantomdb.client.connection import CALLING, Connection
+from phantomdb.client.dialing import is_out_of_files
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Operation, Source
 from phantomdb.client.transactions import Transaction
@@ -170,7 +170,7 @@ class _Sessions:
             try:
                 return await self._pool.take()
             except (Overloaded, ConnectionLost) as error:
-                is_full = isinstance(error, Overloaded) or error.errno in (errno.EMFILE, errno.ENFILE)
+                is_full = isinstance(error, Overloaded) or is_out_of_files(error)
                 if not is_full or not (self._resting or self._busy > 1) or self.loop.time() > deadline_s:
                     raise
             if (connection := self._pool.take_idle() or self._take_over()) is not None:

@@ -14,8 +14,6 @@ import os
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, Protocol
 
-import msgspec
-
 from phantomdb import __version__
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, NotLeader, SnapshotClosed
 from phantomdb.core.query.cancellation import Cancellation
@@ -232,8 +230,7 @@ class Calls(SessionCalls):
             if self._version > 1:
                 about["address"] = member.identity.locations[member.replica].client
             if self._version > 1 and identity is None and member.leads:  # it may be asking about a silent node
-                about["down"] = [node["address"] for node in msgspec.to_builtins(member.seen())["nodes"]
-                                 if not node["is_alive"]]
+                about["down"] = [node.address for node in member.seen().nodes if not node.is_alive]
         return Done(about)
 
     def call_outcome(self, session: bytes, number: int) -> Answer:
