@@ -74,7 +74,8 @@ class SharedFolder:
                     if (self._folder, os.geteuid()) in _started:         # it may still wait for its first client
                         probe.sendall(b"\xff", socket.MSG_NOSIGNAL)      # as a greeting begins
                     probe.shutdown(socket.SHUT_WR)
-                    probe.recv(1)
+                    while probe.recv(256):
+                        pass
         wait_for_release(os.path.join(self._folder, LOCK))
 
 
