@@ -62,6 +62,20 @@ def test_a_removed_key_ends_its_statement(serve: Serve, kind: type[Client], pool
     server.client(kind, "admin").insert()
 
 
+def test_a_removed_key_ends_the_read_of_a_cursor(serve: Serve, pool: ThreadPoolExecutor) -> None:
+    """The first documents match at once, and each further one takes long not to match."""
+    server = serve()
+    server.db.collection("long").insert_many({"_id": n, "n": 0 if n < 3000 else 500_000} for n in range(20_000))
+    client = server.client(Mongo)
+    total = {"$reduce": {"input": {"$range": [0, "$n"]}, "initialValue": 0, "in": {"$add": ["$$value", 1]}}}
+    cursor = client.command(find="long", filter={"$expr": {"$eq": [total, 0]}}, batchSize=1)["cursor"]["id"]
+    running = pool.submit(code_of, lambda: client.command(getMore=cursor, collection="long"))
+    until(lambda: server.figure("requests_running"))
+    keys.remove(server.folder, "writer")
+    assert running.result(PATIENCE_S) == CLOSED
+    until(lambda: not server.figure("requests_running"))
+
+
 @each_protocol
 def test_a_removed_key_ends_a_request_that_waits_for_its_turn(serve: Serve, kind: type[Client],
                                                               pool: ThreadPoolExecutor) -> None:

@@ -13,6 +13,7 @@ from phantomdb.frontends.document.wire.failures import CursorNotFound
 from phantomdb.frontends.document.wire.messages import sendable, with_array
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.cancellation import Cancellation
     from phantomdb.core.query.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.frontends.document.watching import ChangeStream
@@ -33,6 +34,7 @@ class OpenCursor:
         self.is_done = False
         self._waiting: bytes | None = None                   # did not fit into the previous batch
         self.session: Session | None = None                  # its own, or that of its transaction
+        self.cancellation: Cancellation | None = None        # of the command that opened it; its reads check that
         self.client_session: bytes | None = None
 
     def batch(self, count: int | None, max_time_ms: int | None = None) -> tuple[list[bytes], dict[str, Any]]:
@@ -53,6 +55,11 @@ class OpenCursor:
             size += len(self._waiting)
             self._waiting = None
         return encoded_documents, {}
+
+    def interrupt(self) -> None:
+        """Ends the fetching of a batch, and so the cursor. Any thread may call it."""
+        if self.cancellation is not None:
+            self.cancellation.cancel()
 
     def close(self) -> None:
         self.is_done = True
@@ -102,17 +109,21 @@ class Cursors:
     def keep(self, cursor: OpenCursor) -> int:
         """Stores a cursor and returns the number by which the client fetches more."""
         number = secrets.randbits(62) + 1
+        cursor.cancellation = None if cursor.session is None else cursor.session.within
         self._cursors[number] = cursor
         return number
 
     def __contains__(self, number: int) -> bool:
         return number in self._cursors
 
-    def more(self, number: int, user: str, count: int | None, max_time_ms: int | None) -> dict[str, Any]:
-        """The next batch of a cursor. CursorNotFound."""
+    def more(self, number: int, user: str, count: int | None, max_time_ms: int | None,
+             running: Cancellation | None = None) -> dict[str, Any]:
+        """The next batch of a cursor, for the command that `running` ends. CursorNotFound."""
         cursor = self._cursors.get(number)
         if cursor is None or cursor.user != user:
             raise CursorNotFound(f"cursor id {number} not found")
+        if running is not None and not isinstance(cursor, ChangeCursor):     # its wait is no long work
+            running.add(cursor.interrupt)
         with cursor.mutex:
             if number not in self._cursors:                  # else a cursor that was killed would seem to be complete
                 raise CursorNotFound(f"cursor id {number} not found")
@@ -138,6 +149,8 @@ class Cursors:
                     cursor.close()
                 finally:
                     cursor.mutex.release()
+            else:
+                cursor.interrupt()
         return list(meant)
 
     def kill_of_transaction(self, session: Session) -> None:

@@ -51,7 +51,7 @@ PAUSE_S = 0.02
 CONNECT_S = 2.0
 BODY_BYTES_KEPT = 1 << 20                # buffered, to resend it when the leader has changed
 IDLE_CONNECTIONS_MAX = 100
-IDLE_S = 2.0                             # below uvicorn's 5 s, or the leader might close a connection in use
+IDLE_S = 2.0                             # below the 5 s after which a leader may close a connection to make room
 # Hop-by-hop headers, and those that this node adds itself.
 _OF_CONNECTION = {b"connection", b"keep-alive", b"proxy-connection", b"te", b"trailer", b"transfer-encoding",
                   b"upgrade", b"date", PASSED_ON}
