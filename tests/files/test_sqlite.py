@@ -26,7 +26,7 @@ CREATE TABLE Author (id integer PRIMARY KEY, mail text COLLATE NOCASE UNIQUE, co
     best integer, odd integer, twice AS (id * 2),
     FOREIGN KEY (best) REFERENCES book (id) DEFERRABLE INITIALLY DEFERRED);
 CREATE TABLE loan (book integer REFERENCES book, day date, n integer DEFAULT (random()), PRIMARY KEY (day, book));
-CREATE TABLE loose (name text PRIMARY KEY);
+CREATE TABLE loose (name text PRIMARY KEY, author REFERENCES author, n integer);
 CREATE UNIQUE INDEX unsold ON book (lower(title) DESC, author_id) WHERE sold == 0;
 CREATE INDEX by_price ON book (price);
 CREATE VIEW titles AS SELECT title FROM book;
@@ -34,7 +34,7 @@ CREATE TRIGGER gone AFTER DELETE ON book BEGIN SELECT 1; END;
 INSERT INTO Author (mail, odd) VALUES ('A@x', 1), ('b@x', 'many');
 INSERT INTO book VALUES (1, 1, 'long title', 9.5, 1, '{"a": 1}', '2024-01-31', '2024-01-31', 'ab');
 INSERT INTO book (id) VALUES (7); DELETE FROM book WHERE id = 7;
-INSERT INTO loan VALUES (99, '2024-01-31', 1); INSERT INTO loose VALUES (NULL);
+INSERT INTO loan VALUES (99, '2024-01-31', 1); INSERT INTO loose VALUES (NULL, NULL, 1), ('a', NULL, '');
 """
 
 
@@ -71,7 +71,7 @@ def test_types_and_defaults(moved: tuple[Any, str]) -> None:
     ("book (id, title, author_id) VALUES (20, 'a', 1), (21, 'A', 1)", "23505"),
     ("author (mail) VALUES ('a@X')", "23505"),
     ("author (best) VALUES (50)", "23503"), ("loan VALUES (98, '2024-01-31')", "23503"),
-    ("loan VALUES (1, '2024-01-31'), (1, '2024-01-31')", "23505")])
+    ("loose VALUES ('b', 5)", "23503"), ("loan VALUES (1, '2024-01-31'), (1, '2024-01-31')", "23505")])
 def test_constraints(moved: tuple[Any, str], statement: str, sqlstate: str) -> None:
     with pytest.raises(QueryError) as raised:
         moved[0].sql(f"INSERT INTO {statement}")
@@ -81,9 +81,9 @@ def test_constraints(moved: tuple[Any, str], statement: str, sqlstate: str) -> N
 def test_it_says_what_it_could_not_keep(moved: tuple[Any, str]) -> None:
     notes = [line for line in moved[1].splitlines() if line.startswith("note:")]
     for words in ("GLOB", "Author.odd is text", "Author.twice", "NOCASE", "of loan holds for new rows only", "titles",
-                  "gone", "loose: the primary key is not kept"):
+                  "gone", "loose: the primary key is not kept", "empty texts become NULL"):
         assert any(words in note for note in notes), (words, notes)
-    assert len(notes) <= 9, notes
+    assert len(notes) <= 10, notes
 
 
 def test_one_table_under_another_name_inside_a_transaction(load: Any, tmp_path: Path) -> None:

@@ -404,6 +404,7 @@ class _Sqlite(SourceFile):
         self.types = [certain or column.type_for(type_)
                       for certain, column, type_ in zip(known, self.columns, found, strict=True)]
         self.notes += [f"{self.table}.{column.name} is {type_}: not all of its values are {column.declared}"
+                       + ("; empty texts become NULL" if type_ is column.wanted else "")
                        for certain, column, type_ in zip(known, self.columns, self.types, strict=True)
                        if not certain and not column.is_kept_by(type_)]
         return self.types

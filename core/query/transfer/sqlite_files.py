@@ -31,6 +31,12 @@ _DECLARED: Sequence[tuple[str, Type, str | None]] = (
     ("NUM|DEC|MONEY", NUMERIC, "typeof({0}) IN ('integer', 'real')"),
     ("TIMESTAMPTZ|WITH TIME ZONE", TIMESTAMPTZ, None), ("DATETIME|TIMESTAMP", TIMESTAMP, None), ("DATE", DATE, None),
     ("TIME", TIME, None), ("UUID|GUID", UUID_TYPE, None))
+# A foreign key without a type has that of its parent.
+_DESCRIPTION = """
+    SELECT c.name, coalesce(nullif(c.type, ''), (
+        SELECT p.type FROM pragma_foreign_key_list(?) k, pragma_table_info(k."table") p
+        WHERE k."from" = c.name AND coalesce(p.name = k."to" COLLATE NOCASE, p.pk = k.seq + 1)), ''), c.pk
+    FROM pragma_table_xinfo(?) c WHERE c.hidden <> 1"""
 _FLAGS = "max({0} IS NOT NULL AND NOT (FITS)), max(typeof({0}) = 'blob'), max({0} IS NULL)"
 _MOMENTS = (DATE, TIMESTAMP, TIMESTAMPTZ)
 
@@ -59,7 +65,9 @@ class Column(NamedTuple):
         return {INT: BIGINT, JSON: TEXT}.get(found, found)
 
     def is_kept_by(self, type_: Type) -> bool:
-        return self.wanted in (None, type_) or (self.wanted in _MOMENTS and type_ in _MOMENTS)
+        """Whether a column without a certain type is what it was declared to be. Only texts are found to fit late."""
+        return self.wanted is None or (self.wanted in _MOMENTS and type_ in _MOMENTS) or (
+            self.wanted is type_ and type_ in (TIME, UUID_TYPE))
 
 
 def tables_of(path: str) -> list[str]:
@@ -83,7 +91,7 @@ def tables_of(path: str) -> list[str]:
 
 def columns_of(path: str, table: str) -> list[Column]:
     columns = []
-    described = list(rows_of(path, "SELECT name, type, pk FROM pragma_table_xinfo(?) WHERE hidden <> 1", table))
+    described = list(rows_of(path, _DESCRIPTION, table, table))
     for start in range(0, len(described), 400):              # a result of SQLite has at most 2,000 columns
         part = described[start:start + 400]
         wanted = [next(((type_, test) for words, type_, test in _DECLARED if re.search(words, declared.upper())),
