@@ -73,7 +73,7 @@ class Member:
         if (used := store_log.sections()[-1].members.format) > formats.FORMAT:
             raise NewerFormat(f"the cluster uses format {used}, and this version reads {formats.FORMAT}: install the "
                               "version that the other nodes have")
-        transport = Transport(bytes.fromhex(identity.cluster), self._own.peer, keys and keys.all[0])
+        transport = Transport(bytes.fromhex(identity.cluster), self._own.peer, None if keys is None else keys.all[0])
         self.node = Node(self.replica, store_log, transport, self._replace, lease_reads=lease_reads)
         self._addresses_changed = threading.Event()
         self.gossip = Gossip(served, identity, self.node, self._addresses_changed.set)

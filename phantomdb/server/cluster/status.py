@@ -60,8 +60,9 @@ def seen(identity: Identity, problems: Mapping[int, Problem], compared_at: Mappi
 
 def _node(replica: int, identity: Identity, raft: Raft, now: float) -> Node:
     location, leading = identity.locations.get(replica), raft.leading
-    node = Node(replica, location and location.client, location and location.http, location and location.format,
-                "voter" if replica in raft.members.voting else "learner", False, None, None)
+    node = Node(replica, None, None, None, "voter" if replica in raft.members.voting else "learner", False, None, None)
+    if location is not None:
+        node.address, node.http, node.format = location.client, location.http, location.format
     if replica == raft.replica:
         node.is_alive, node.silent_s = True, 0.0
         node.problem = "went_back" if raft.is_recovering else None
