@@ -10,6 +10,7 @@
     sessions.py       a client's numbered writes and transactions
     cursors.py        documents that a client fetches in batches
     collections.py    commands about the documents of a collection
+    cached_finds.py   find_one() by _id, when it is repeated
     changes.py        commands that change them
     many.py           changes of several collections in one
     definitions.py    commands about databases, collections, indexes

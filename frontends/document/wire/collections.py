@@ -24,6 +24,7 @@ def find(context: Context, command: Command) -> dict[str, Any]:
     command.done()
     if options == {"limit": 1} and isinstance(filter_, Mapping):
         document = collection.find_one(filter_)
+        command.is_find_one = command.max_time_ms is None and command.number is None
         return context.first_batch(command, iter(() if document is None else (document,)), 1)
     return context.first_batch(command, iter(collection.find(filter_, **options)), count, is_single=is_single)
 

@@ -38,6 +38,7 @@ class Command:
         self.copies: int | str = concern.get("w", 1)         # nodes that must have the write, or "majority"
         self.needs_disk = bool(concern.get("j", self.copies == "majority") or concern.get("fsync"))
         self.takes_follower = document.get("$readPreference", {}).get("mode", "primary") != "primary"
+        self.is_find_one = False                             # find with a filter and no other option
         self.has_begun = False                               # it may have changed something
         self._options = {name: value for name, value in document.items() if name not in _OF_SERVERS}
 

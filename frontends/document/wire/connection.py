@@ -20,6 +20,7 @@ from phantomdb.frontends.document.sizes import limited_sizes
 from phantomdb.frontends.document.values import Document
 from phantomdb.frontends.document.watching import now
 from phantomdb.frontends.document.wire import changes, collections, definitions, many, profile, server
+from phantomdb.frontends.document.wire.cached_finds import CachedFinds
 from phantomdb.frontends.document.wire.command import Command, session_of
 from phantomdb.frontends.document.wire.context import Context
 from phantomdb.frontends.document.wire.failures import AuthenticationFailed, CommandNotFound, failure
@@ -50,6 +51,7 @@ class DocumentConnection:
         self._context: Context | None = None                 # None until the login
         self._credentials: Request | None = None             # the login, for the leader if commands are forwarded
         self._running = Cancellation()                       # cancels the running command
+        self._finds = CachedFinds()
 
     def receive(self, data: bytes) -> bytes:
         """Adds received bytes and returns the answer to the first message, or b"" if it is incomplete or needs none.
@@ -79,11 +81,15 @@ class DocumentConnection:
             return answer_to_head(self._received, failure(refused))
 
     def answer_at_once(self, data: bytes) -> bytes | None:
-        """The answer to a driver's heartbeat, which must not wait for other commands: a driver takes a late answer for
-        the server's death. None: pass the bytes to receive()."""
-        if self._received or (found := heartbeat(data, server.HELLOS)) is None:
+        """The answer to a cached find, or to a driver's heartbeat, which must not wait for other commands: a driver
+        takes a late answer for the server's death. None: pass the bytes to receive()."""
+        if self._received:
             return None
-        return answer(found[0], server.hello(found[1], self._node.topology()))
+        if self._context is not None and (
+                reply := self._node.admit_at_once(partial(self._finds.answer, self._context, data))) is not None:
+            return reply
+        found = heartbeat(data, server.HELLOS)
+        return None if found is None else answer(found[0], server.hello(found[1], self._node.topology()))
 
     def interrupt(self) -> None:
         """Ends the running command with an error. Any thread may call it."""
@@ -139,6 +145,8 @@ class DocumentConnection:
                 reply = self._run_command(context, command)
         finally:
             context.shared.watch()
+        if command.is_find_one:
+            self._finds.learn(request.message(), context.collection(command), f"{command.database}.{command.value}")
         if command.needs_disk:
             engine.store.sync()
         if context.shared.profiles:
@@ -205,6 +213,7 @@ class DocumentConnection:
     def _enter(self, key: str | None) -> Context:
         session = self._login(key)
         self._context = Context(session.another(), session.engine.shared(Shared))
+        self._finds = CachedFinds()                          # they have the session of the earlier login
         self._node.on_removal(self._context.shared.end_user)
         return self._context
 

@@ -49,6 +49,10 @@ class Node(Protocol):
         """Runs a command within the server's limits, and logs it under `name`. Only a statement waits for its turn and
         has a time limit. It refuses with the codes "unauthorized" and "overloaded"."""
 
+    def admit_at_once(self, work: Callable[[], bytes | None]) -> bytes | None:
+        """Runs and counts a read that needs no turn, if the caller and this node's data are known to be valid. None: it
+        has not run, or `work` has given up."""
+
     def open_transaction(self) -> Callable[[], None]:
         """Counts a transaction until the returned function is called. It refuses with the code "overloaded"."""
 

@@ -76,6 +76,15 @@ class WireNode:
             running.cancel()
         return self._client.run(name, work, running, Kind.STATEMENT if is_statement else Kind.CONTROL)
 
+    def admit_at_once(self, work: Callable[[], bytes | None]) -> bytes | None:
+        client, replica = self._client, self._server.database.store.replica
+        is_known = client.caller is not None and (
+            client.origin.is_trusted or self._server.admission.keys.knows(client.caller))
+        answer = work() if is_known and (replica is None or replica.strict_ts()) else None
+        if answer is not None:
+            client.note_quick(1)
+        return answer
+
     def open_transaction(self) -> Callable[[], None]:
         return self._client.open_transaction().release
 
