@@ -8,7 +8,7 @@ from phantomdb.frontends.document import values
 from phantomdb.frontends.document.conjuncts import is_regex
 from phantomdb.frontends.document.errors import FailedToParse
 from phantomdb.frontends.document.expression_base import fail
-from phantomdb.frontends.document.expressions import compile_evaluate, get_path
+from phantomdb.frontends.document.expressions import compile_evaluate
 from phantomdb.frontends.document.filters import compile_filter
 from phantomdb.frontends.document.hashed import DocumentsByField
 from phantomdb.frontends.document.operands import whole
@@ -36,9 +36,8 @@ def equality(path: str, wanted: list[Any]) -> Mapping[str, Any]:
 
 
 def local_values(document: Document, steps: tuple[str, ...]) -> list[Any]:
-    """The values to look up for a local field: an array gives each of its elements. Without any it is null."""
-    return [value for value in path_values(document, steps)
-            if value is not MISSING and not isinstance(value, Empty)] or [None]
+    """The values to look up for a local field: an array gives each of its elements."""
+    return [value for value in path_values(document, steps) if value is not MISSING and not isinstance(value, Empty)]
 
 
 def _check_texts(stage_name: str, argument: Mapping[str, Any], keys: tuple[str, ...]) -> None:
@@ -77,7 +76,7 @@ def lookup_stage(argument: Any, context: Context) -> Stage:
     def matches(document: Document) -> Iterable[Document]:
         if find is None:
             return ()
-        wanted = local_values(document, steps)
+        wanted = local_values(document, steps) or [None]
         filter_ = equality(str(foreign), wanted)
         if hashed is not None and hashed.is_whole and hashed.serves(wanted):
             return hashed.find(wanted, filter_)
@@ -162,6 +161,8 @@ def graph_lookup_stage(argument: Any, context: Context) -> Stage:
         while wanted and (most is None or depth <= most):
             asked.update(map(order_key, wanted))
             filter_: Mapping[str, Any] = equality(to, wanted)
+            if None in wanted:                               # unlike in $lookup, null does not find a missing field
+                filter_ = {"$and": [filter_, {to: {"$exists": True}}]}
             if restriction is not None:
                 filter_ = {"$and": [filter_, restriction]}
             following: dict[Any, Any] = {}
@@ -170,7 +171,7 @@ def graph_lookup_stage(argument: Any, context: Context) -> Stage:
                 if key in by_id:
                     continue
                 by_id[key] = {**document, depth_field: values.long(depth)} if depth_field else document
-                for value in _spread(get_path(document, origin)):
+                for value in local_values(document, origin):
                     following.setdefault(order_key(value), value)
             wanted = [value for key, value in following.items() if key not in asked]
             depth += 1

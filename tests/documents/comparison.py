@@ -29,12 +29,15 @@ def calls(seed: int) -> Iterator[tuple[Any, Call]]:
     """(description, call) of each call of a seed."""
     for number in range(CALLS):
         draw = Calls(f"{seed} {number}")
-        yield draw.choice([_find, _find, _distinct, _update, _update, _update, *[_aggregate] * 5])(draw, seed)
+        yield draw.choice([*[_find] * 3, _distinct, _find_and_modify, *[_update] * 3, *[_aggregate] * 6])(draw, seed)
 
 
 def _find(draw: Calls, _seed: int) -> tuple[Any, Call]:
     arguments = {"filter": draw.filter(), "sort": draw.sort() if draw.often(0.3) else {"_id": 1},
                  "projection": draw.projection() if draw.often(0.3) else None}
+    if draw.often(0.1):
+        path = draw.choice(["ns", "os.n"])
+        arguments |= {"filter": {path: {"$gte": draw.number()}}, "projection": {f"{path.partition('.')[0]}.$": 1}}
     return ("find", arguments), lambda database: list(database.item.find(**arguments))
 
 
@@ -57,8 +60,7 @@ def _update(draw: Calls, seed: int) -> tuple[Any, Call]:
                    **({"arrayFilters": array_filters} if array_filters else {})} for identity in range(9)]
 
     def call(database: Any) -> Any:
-        database.changed.delete_many({})
-        database.changed.insert_many(Calls(seed).documents())
+        _reset(database, seed)
         reply = database.command("update", "changed", updates=statements, ordered=False)
         documents = list(database.changed.find(sort={"_id": 1}))
         if filter_ and "upserted" in reply:                  # it has the fields of the filter in any order
@@ -71,6 +73,24 @@ def _update(draw: Calls, seed: int) -> tuple[Any, Call]:
     return ("update", filter_, update, array_filters), call
 
 
+def _find_and_modify(draw: Calls, seed: int) -> tuple[Any, Call]:
+    change = draw.choice([{"remove": True}, {"update": draw.inner(), "new": draw.often(0.5)},
+                          {"update": draw.modifier(draw.choice(FIELDS)), "new": draw.often(0.5)}])
+    arguments = {"query": draw.filter(), "sort": draw.sort(), **change,
+                 "fields": draw.projection() if draw.often(0.3) else {}}
+
+    def call(database: Any) -> Any:
+        _reset(database, seed)
+        reply = database.command("findAndModify", "changed", **arguments)
+        return [reply["lastErrorObject"], reply["value"], *database.changed.find(sort={"_id": 1})]
+    return ("findAndModify", arguments), call
+
+
+def _reset(database: Any, seed: int) -> None:
+    database.changed.delete_many({})
+    database.changed.insert_many(Calls(seed).documents())
+
+
 def _aggregate(draw: Calls, _seed: int) -> tuple[Any, Call]:
     pipeline, is_ordered = draw.pipeline()
     return ("aggregate", pipeline), lambda database: (list if is_ordered else _unordered)(
@@ -79,7 +99,7 @@ def _aggregate(draw: Calls, _seed: int) -> tuple[Any, Call]:
 
 def _fields(pipeline: Any, value: Any) -> Any:
     """Sorts the fields if several stages have changed them: MongoDB may put one back where an earlier stage had it."""
-    is_open = isinstance(pipeline, list) and len(re.findall(r"\$(set|project|unset|unwind)'", repr(pipeline))) > 1
+    is_open = isinstance(pipeline, list) and len(re.findall(r"\$(set|project|unset|unwind|fill)'", repr(pipeline))) > 1
     return _sorted_fields(value) if is_open else value
 
 

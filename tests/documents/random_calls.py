@@ -80,10 +80,16 @@ class Calls(random.Random):
     def filter(self, depth: int = 2) -> Document:
         if depth and self.often(0.2):
             return {self.choice(["$and", "$or", "$or", "$nor"]): self.some(lambda: self.filter(depth - 1), 1)}
-        if self.often(0.06):
-            return {"$expr": self.truth(1)}
+        if self.often(0.09):
+            return {"$expr": self.truth(1)} if self.often(0.7) else {"$jsonSchema": self.schema()}
         return {self.choice(PATHS): self.value(1) if self.often(0.2) else self.operators()
                 for _ in range(self.choice([1, 1, 1, 2]))}
+
+    def schema(self) -> Document:
+        rule = self.choice([{"bsonType": self.choice(TYPES)}, {"minimum": self.number()}, {"maxLength": 1},
+                            {"enum": [1, "a", None, [1]]}, {"uniqueItems": True}, {"items": {"bsonType": "int"}},
+                            {"required": ["n"]}, {"multipleOf": 2}, {"maxItems": 1}, {"pattern": "^a"}])
+        return {"properties": {self.choice(["n", "s", "x", "ns", "o"]): {"not": rule} if self.often(0.3) else rule}}
 
     def comparison(self) -> Document:
         return {self.choice(["$eq", "$ne", "$gt", "$gte", "$lt", "$lte"]): self.one(self.number, lambda: self.value(1))}
@@ -302,6 +308,7 @@ class Calls(random.Random):
             lambda: {self.choice(["$first", "$last", "$push"]): self.field()},
             lambda: {self.choice(["$min", "$max"]): self.field("s", "d", "_id")},
             lambda: {"$count": {}}, lambda: {"$mergeObjects": "$o"},
+            lambda: {self.choice(["$minN", "$maxN"]): {"input": self.field("s", "d"), "n": 2}},
             lambda: {self.choice(["$stdDevPop", "$stdDevSamp"]): "$m"},
             lambda: {self.choice(["$firstN", "$lastN"]): {"input": self.field(), "n": 2}},
             lambda: {self.choice(["$topN", "$bottomN"]): {
@@ -322,11 +329,13 @@ class Calls(random.Random):
     def pipeline(self) -> tuple[list[Document], bool]:
         """A pipeline, and whether the order of its results is defined."""
         stages: list[Document] = [{"$match": self.filter()}] if self.often(0.3) else []
-        stages += self.some(lambda: self.one(self.reshaping, self.reshaping, self.lookup, self.window,
+        stages += self.some(lambda: self.one(self.reshaping, self.reshaping, self.lookup, self.window, self.rare,
                                              lambda: {"$match": self.filter()}), 0, 2)
-        if self.often(0.08):
-            stages += [{"$lookup": {"from": "item", "localField": self.choice(FIELDS), "as": "l",
-                                    "foreignField": self.choice(FIELDS)}},
+        if self.often(0.12):
+            a, b = self.choice(FIELDS), self.choice(FIELDS)
+            stages += [{"$lookup": {"from": "item", "localField": a, "foreignField": b, "as": "l"}} if self.often(0.7)
+                       else {"$graphLookup": {"from": "item", "startWith": self.field(), "connectFromField": a,
+                                              "connectToField": b, "as": "l", "maxDepth": 2}},
                        {"$set": {"l": {"$sortArray": {"input": "$l._id", "sortBy": 1}}}}]
         # Through an array that has more than objects, MongoDB's sort depends on the stage that follows.
         paths = [path for path in FIELDS if not path.startswith("x.")]
@@ -344,7 +353,16 @@ class Calls(random.Random):
             *[lambda: {"$group": {"_id": key, **{name: self.accumulator(is_unwound) for name in "ab"}}}] * 5,
             lambda: {"$sortByCount": self.field()}, lambda: {"$count": "c"},
             lambda: {"$bucket": {"groupBy": self.field(), "boundaries": [0, 2, 5], "default": "other"}},
+            lambda: {"$bucketAuto": {"groupBy": self.field("s", "d", "_id"), "buckets": self.randint(1, 5)}},
             lambda: {"$facet": {"a": [self.reshaping()], "b": [{"$count": "c"}]}})], False
+
+    def rare(self) -> Document:
+        return self.one(
+            lambda: {"$redact": {"$cond": [{"$gt": ["$n", self.number()]}, "$$PRUNE", "$$DESCEND"]}},
+            lambda: {"$fill": {"sortBy": {"_id": 1}, "output": {
+                self.choice(["n", "x", "no"]): self.choice([{"method": "locf"}, {"value": 1}])}}},
+            lambda: {"$unionWith": {"coll": "item", "pipeline": [
+                {"$match": self.filter()}, {"$set": {"_id": {"$add": ["$_id", self.random()]}}}]}})
 
     def lookup(self) -> Document:
         ids = [{"$sort": {"_id": 1}}, {"$project": {"_id": 1}}]

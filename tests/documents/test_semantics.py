@@ -57,6 +57,8 @@ def test_paths_that_lead_nowhere(client: Any, update: Any, code: int | None) -> 
     ([{"$group": {"_id": {"a": "$a"}, "n": {"$sum": 1}}}], [{"_id": {"a": None}, "n": 2}]),
     ([{"$lookup": {"from": "item", "localField": "lines.part", "foreignField": "code", "as": "l"}},
       {"$replaceWith": {"l": "$l._id", "_id": "$_id"}}], [{"l": [2], "_id": 1}, {"l": [1], "_id": 2}]),
+    ([{"$graphLookup": {"from": "item", "startWith": None, "connectFromField": "no", "connectToField": "a", "as": "l"}},
+      {"$project": {"l": "$l._id", "_id": 0}}], [{"l": [1]}, {"l": [1]}]),
     ([{"$unwind": {"path": "$lines", "includeArrayIndex": "i"}}, {"$project": {"i": 1, "_id": 0}}],
      [{"i": Int64(0)}, {"i": Int64(1)}])])
 def test_pipelines(client: Any, pipeline: list[Any], expected: list[Any]) -> None:
