@@ -15,7 +15,7 @@ import threading
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
-from urllib.parse import parse_qs, quote, unquote
+from urllib.parse import parse_qsl, quote, unquote
 
 import pymongo
 from pymongo.errors import ConfigurationError, ConnectionFailure, OperationFailure
@@ -101,8 +101,8 @@ def _arguments(target: Target | Sequence[Target] | None, port: int | None, optio
     if parts.scheme != "phantomdb" or not hosts:
         raise ConfigurationError(f"{text} is not a PhantomDB address: phantomdb://[KEY@]host[:port][/database], or a "
                                  "folder; for a MongoDB server, use pymongo.MongoClient")
-    query = {name.lower() for name in parse_qs(parts.query)}
-    if "server" in query:
+    query = parse_qsl(parts.query)
+    if "server" in dict(query):
         raise ConfigurationError("PyMongo's clients encrypt by TLS: phantomdb serve --certificate, and "
                                  "tls=true&tlsCAFile=... here in place of server=...")
     if key:
@@ -110,8 +110,11 @@ def _arguments(target: Target | Sequence[Target] | None, port: int | None, optio
     nodes = [node if _HAS_PORT.search(node) else f"{node}:{port or PORT}" for node in hosts.split(",")]
     rest = (parts.path.strip("/") or DATABASE) + (f"?{parts.query}" if parts.query else "")
     options["host"] = f"mongodb://{','.join(nodes)}/{rest}"
-    given = query | {name.lower() for name in options}
-    if len(nodes) == 1 and not given & {"directconnection", "replicaset"} and _stands_alone(options):
+    given = {name.lower(): str(value).lower() for name, value in (*query, *options.items())}
+    if given.get("directconnection") == "true":
+        return options
+    if len(nodes) == 1 and not given.keys() & {"directconnection", "replicaset"} and (
+            given.get("connect") == "false" or _stands_alone(options)):
         return {**options, "directConnection": True}
     return {**{name: value for name, value in FOLLOWING.items() if name.lower() not in given}, **options}
 
@@ -119,8 +122,6 @@ def _arguments(target: Target | Sequence[Target] | None, port: int | None, optio
 def _stands_alone(options: dict[str, Any]) -> bool:
     """Whether the server answers, and is not a node of a cluster. Its client then stays with it if it becomes one;
     otherwise PyMongo would drop a server that changes its kind."""
-    if options.get("connect") is False:
-        return False
     own = {name: value for name, value in options.items() if name == "host" or name.lower().startswith(("tls", "ssl"))}
     with suppress(ConnectionFailure, OperationFailure), pymongo.timeout(PROBE_S), pymongo.MongoClient[Any](
             directConnection=True, **own) as client:

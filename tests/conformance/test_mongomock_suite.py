@@ -37,7 +37,7 @@ OTHERWISE = {reason: frozenset(names.split()) for reason, names in {
         cannot_insert_non_string_keys count_documents create_index_wrong_type cursor_allow_disk_use equality
         estimated_document_count* filter_unknown_op filter_unknown_top_level get_collection_read_concern_option
         get_subcollections_by_attribute_underscore insert_bson_validation insert_many_write_errors
-        pop_invalid_syntax* strcmp_not_enough_params substr_not_enough_params""",
+        strcmp_not_enough_params substr_not_enough_params""",
     "mongomock has not what is here, or takes what MongoDB refuses": """
         aggregate_date_from_parts aggregate_date_to_string aggregate_exception*
         aggregate_graph_lookup_dot_in_as_field aggregate_lookup_dot_in_as aggregate_lookup_not_implemented_operators

@@ -39,8 +39,8 @@ def update(context: Context, command: Command) -> dict[str, Any]:
     collection, statements = context.collection(command), _list(command, "updates")
     validates, let, is_ordered = _common(command)
     command.done()
-    if len(statements) == 1 and let is None and set(statements[0]) <= {"q", "u", "multi"} and (
-            not statements[0].get("multi") and is_update(statements[0]["u"])):
+    if len(statements) == 1 and let is None and is_update(statements[0]["u"]) and not any(
+            value for name, value in statements[0].items() if name not in ("q", "u")):
         try:                                                 # a single update may take the fast path
             done = collection.update_one(statements[0]["q"], statements[0]["u"],
                                          bypass_document_validation=not validates)
