@@ -145,7 +145,7 @@ def encode(value: object) -> bytes:
     return _document.encode(value, True)
 
 
-def pack(document: Document) -> bytes:
+def pack(document: Document | list[Any]) -> bytes:
     """A document for decode(), without any loss: moments of SQL tables have microseconds."""
     return _document.encode(document)
 

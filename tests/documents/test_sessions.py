@@ -114,9 +114,10 @@ def test_a_commit_that_only_read_is_confirmed_again(session: Session) -> None:
 
 def test_cursors_and_transactions_outlive_connections_until_they_expire(served: Any) -> None:
     served.database.collection("many").insert_many([{"_id": number} for number in range(5)])
-    session, shared = Session(served.port), served.database.queries.shared(Shared)
+    session = Session(served.port)
     more = {"getMore": session.send({"find": "many", "batchSize": 1})["cursor"]["id"], "batchSize": 1}
     assert session.begin(ADD, 1)["ok"] == 1
+    shared = served.database.queries.shared(Shared)
     shared.expire(time.monotonic() + sessions.ORPHAN_S / 2)
     assert session.send(more)["cursor"]["nextBatch"] == [{"_id": 1}] and session.inside(ADD, 1)["ok"] == 1
     shared.expire(time.monotonic() + max(cursors.IDLE_S, sessions.IDLE_MINUTES * 60) + 1)

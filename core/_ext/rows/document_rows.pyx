@@ -4,7 +4,7 @@
     t | index | value ... | row key           -> (empty); a unique one: t | index | value ... -> row key
     t | index | FF or 00 | row key            -> (empty)   of a document with an array at an indexed path
 
-An _id that its key cannot restore exactly (a float, a decimal, a long, an object) is also the first member of the object.
+An _id that its key cannot restore exactly (a float, a decimal, a long, an object) is also the object's first member.
 The last kind of entry sorts before or after all values of the first part. It tells whether an index has arrays: without
 any, a range may have two bounds, and the index's order is the order of the documents.
 """

@@ -19,6 +19,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.document.sizes import OPTIONS
 from phantomdb.frontends.document.watching import now
 from phantomdb.frontends.document.wire.messages import MESSAGE, sendable
+from phantomdb.frontends.document.wire.profile import profiles_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.collection import Collection
@@ -71,7 +72,7 @@ class CachedFinds:
     def answer(self, context: Context, data: bytes) -> bytes | None:
         """The answer to a message; None: use the general path."""
         parts = _parts(data)
-        if parts is None or (find := self._finds.get(parts[1])) is None or context.shared.profiles:
+        if parts is None or (find := self._finds.get(parts[1])) is None or profiles_of(context):
             return None
         try:
             filter_: Mapping[str, Any] = bson.decode(parts[2], OPTIONS)

@@ -94,13 +94,13 @@ def get_more(context: Context, command: Command) -> dict[str, Any]:
     command.take("collection")
     count = command.take("batchSize")
     command.done()
-    return context.shared.cursors.more(int(command.value), context.session.user, count, command.max_time_ms)
+    return context.cursors.more(int(command.value), context.session.user, count, command.max_time_ms)
 
 
 def kill_cursors(context: Context, command: Command) -> dict[str, Any]:
     numbers, user = set(command.take("cursors", [])), context.session.user
     command.done()
-    killed = context.shared.cursors.kill(lambda number, cursor: number in numbers and cursor.user == user)
+    killed = context.cursors.kill(lambda number, cursor: number in numbers and cursor.user == user)
     return {"cursorsKilled": list(map(Int64, killed)), "cursorsNotFound": list(map(Int64, numbers - set(killed))),
             "cursorsAlive": [], "cursorsUnknown": [], "ok": 1.0}
 

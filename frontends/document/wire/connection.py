@@ -144,13 +144,13 @@ class DocumentConnection:
             with limited_sizes():
                 reply = self._run_command(context, command)
         finally:
-            context.shared.watch()
+            _shared(context).watch()
         if command.is_find_one:
             self._finds.learn(request.message(), context.collection(command), f"{command.database}.{command.value}")
         if command.needs_disk:
             engine.store.sync()
-        if context.shared.profiles:
-            profile.note(context.shared, command, document, time.monotonic() - began_s, self._node.has_keys)
+        if profile.profiles_of(context):
+            profile.note(context, command, document, time.monotonic() - began_s, self._node.has_keys)
         return {**reply, "operationTime": now(engine)}
 
     def _run_command(self, context: Context, command: Command) -> Document:
@@ -167,7 +167,7 @@ class DocumentConnection:
             assert run is not None
             self._require_leader(context, command)
             return self._start(run, context, command)
-        session = context.shared.sessions.get(context.session.user, command.session)
+        session = _shared(context).sessions.get(context.session.user, command.session)
         with session.turn(self, self._running):
             try:
                 self._node.require(reads_anywhere=False)
@@ -184,7 +184,7 @@ class DocumentConnection:
         """NotLeader, unless this node leads or a follower may answer. A cursor goes on at the node that has it."""
         numbers = [command.value] if command.name == "getMore" else (
             command.peek("cursors") or [] if command.name == "killCursors" else [])
-        if not any(number in context.shared.cursors for number in numbers):
+        if not any(number in context.cursors for number in numbers):
             self._node.require(reads_anywhere=command.takes_follower and _only_reads(command))
 
     def _start(self, run: Run, context: Context, command: Command) -> Document:
@@ -212,9 +212,9 @@ class DocumentConnection:
 
     def _enter(self, key: str | None) -> Context:
         session = self._login(key)
-        self._context = Context(session.another(), session.engine.shared(Shared))
+        self._context = Context(session.another())
         self._finds = CachedFinds()                          # they have the session of the earlier login
-        self._node.on_removal(self._context.shared.end_user)
+        self._node.on_removal(_shared(self._context).end_user)
         return self._context
 
     # ---------------------------------------------------------------- sessions
@@ -233,7 +233,7 @@ class DocumentConnection:
                     ) -> Document:
         """Runs a command in a client's transaction, which the first command begins and any error ends."""
         if command.starts_transaction:
-            session.begin(self._node, Context(context.session.another(), context.shared), number)
+            session.begin(self._node, Context(context.session.another()), number)
         inside = session.require(self._node, context, number)
         try:
             reply = self._start(run, inside, command)
@@ -264,12 +264,16 @@ class DocumentConnection:
         def is_meant(user: str, identity: bytes | None) -> bool:
             return (not users or user in users) and (not identities or identity in identities)
 
-        context.shared.sessions.kill(is_meant)
-        context.shared.cursors.kill(lambda _, cursor: cursor.client_session is not None and is_meant(
+        _shared(context).sessions.kill(is_meant)
+        context.cursors.kill(lambda _, cursor: cursor.client_session is not None and is_meant(
             cursor.user, cursor.client_session))
         if command.name != "endSessions":                    # a client that closes does not wait for an election
             self._node.require(reads_anywhere=False)
         return {"ok": 1.0}
+
+
+def _shared(context: Context) -> Shared:
+    return context.session.engine.shared(Shared, context.cursors)
 
 
 def _only_reads(command: Command) -> bool:

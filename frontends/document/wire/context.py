@@ -10,12 +10,11 @@ from phantomdb.core.roles import Role
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.database import DocumentDatabase
 from phantomdb.frontends.document.runner import without_receipt
-from phantomdb.frontends.document.wire.cursors import FIRST_BATCH, OpenCursor, batch_answer
+from phantomdb.frontends.document.wire.cursors import FIRST_BATCH, Cursors, OpenCursor, batch_answer
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
     from phantomdb.frontends.document.wire.command import Command
-    from phantomdb.frontends.document.wire.shared import Shared
 
 COLLECTIONS_MAX = 1000                   # that a context caches
 
@@ -23,8 +22,8 @@ COLLECTIONS_MAX = 1000                   # that a context caches
 class Context:
     """Serves one command at a time. `session` uses the database of the command."""
 
-    def __init__(self, session: Session, shared: Shared) -> None:
-        self.session, self.shared = session, shared
+    def __init__(self, session: Session) -> None:
+        self.session, self.cursors = session, session.engine.shared(Cursors)
         self.documents = DocumentDatabase(lambda: self.session)
         self._collections: Bounded[tuple[str, str], Collection] = Bounded(COLLECTIONS_MAX)
 
@@ -62,7 +61,7 @@ class Context:
         number = 0
         if not cursor.is_done:
             cursor.session, cursor.client_session = self.session, command.session
-            number = self.shared.cursors.keep(cursor)
+            number = self.cursors.keep(cursor)
             if not self.session.in_transaction:
                 # The cursor keeps this session, because it may read while the connection runs another command.
                 self.session = self.session.another()

@@ -16,7 +16,6 @@ from phantomdb.core.roles import Role
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
-from phantomdb.frontends.document.wire.shared import Shared
 
 COLLECTION = "system.profile"
 KEPT = 1000
@@ -35,6 +34,14 @@ class Profile:
         self.numbers = itertools.count(1)
 
 
+class Profiles(dict[str, Profile]):
+    """By the names of the databases."""
+
+
+def profiles_of(context: Context) -> Profiles:
+    return context.session.engine.shared(Profiles)
+
+
 def set_level(context: Context, command: Command) -> dict[str, Any]:
     """Sets the level and returns the one before. -1: leaves it unchanged."""
     level, slow_ms = command.value, command.take("slowms")
@@ -43,20 +50,19 @@ def set_level(context: Context, command: Command) -> dict[str, Any]:
         raise BadValue(f"profile: the level is 0, 1 or 2, not {level!r}")
     if level >= 0 or slow_ms is not None:
         context.session.require(Role.ADMIN, "set the profiling level")
-    profile = context.shared.profiles.get(command.database) or Profile(
-        Context(context.session.another(), context.shared))
+    profile = profiles_of(context).get(command.database) or Profile(Context(context.session.another()))
     answer = {"was": profile.level, "slowms": profile.slow_ms, "sampleRate": 1.0, "ok": 1.0}
     if level >= 0:
-        context.shared.profiles[command.database] = profile
+        profiles_of(context)[command.database] = profile
         profile.level = int(level)
     if slow_ms is not None:
         profile.slow_ms = int(slow_ms)
     return answer
 
 
-def note(shared: Shared, command: Command, document: dict[str, Any], duration_s: float, hides_values: bool) -> None:
+def note(context: Context, command: Command, document: dict[str, Any], duration_s: float, hides_values: bool) -> None:
     """Records a command after its run, if the level of its database says so."""
-    profile, milliseconds = shared.profiles.get(command.database), int(duration_s * 1000)
+    profile, milliseconds = profiles_of(context).get(command.database), int(duration_s * 1000)
     if profile is None or command.name == "profile" or not (
             profile.level == 2 or (profile.level == 1 and milliseconds > profile.slow_ms)):
         return

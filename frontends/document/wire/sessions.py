@@ -127,7 +127,7 @@ class ClientSession:
         context, self.transaction = self.transaction, None
         if context is not None:
             self._uncount()
-            context.shared.cursors.kill_of_transaction(context.session)
+            context.cursors.kill_of_transaction(context.session)
             context.session.close()
 
     def kill(self) -> None:

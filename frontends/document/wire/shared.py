@@ -9,14 +9,10 @@ import threading
 import time
 import weakref
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.document.wire.cursors import Cursors
 from phantomdb.frontends.document.wire.sessions import ClientSessions
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.document.wire.profile import Profile
 
 EXPIRE_S = 10.0                          # between two looks for what has expired
 
@@ -24,9 +20,8 @@ EXPIRE_S = 10.0                          # between two looks for what has expire
 class Shared:
     """All threads may use it."""
 
-    def __init__(self) -> None:
-        self.cursors, self.sessions = Cursors(), ClientSessions()
-        self.profiles: dict[str, Profile] = {}               # by name of the database
+    def __init__(self, cursors: Cursors) -> None:
+        self.cursors, self.sessions = cursors, ClientSessions()
         self._mutex = threading.Lock()                       # guards the timer
         self._timer: threading.Timer | None = None
 
