@@ -11,6 +11,8 @@ from phantomdb.cluster.raft_state import RaftState
 from phantomdb.cluster.rounds import LEASE_SHARE, Rounds
 
 ENTRY_OVERHEAD_BYTES = 64            # what a message counts in the window besides its data
+LARGE_BYTES = 8 << 20                # a turn ends after reading so much, so that heartbeats go out before it reads on
+SLOWEST_BYTES_PER_S = 10 << 20       # a disk that has much to write is not taken to hang while it could be this fast
 
 
 class ChangeRefused(Exception):
@@ -96,7 +98,7 @@ class Leader:
         synced = self.log.synced
         self.hangs_s = self.hangs_s + elapsed if synced == self.synced < self.log.written else 0.0
         self.synced = synced
-        if self.hangs_s > settings.election_max_s:
+        if self.hangs_s > settings.election_max_s + (self.log.written - synced) / SLOWEST_BYTES_PER_S:
             self.step_down()                                 # or the others would wait for this live process
             return f"its disk has synced nothing for {self.hangs_s:.1f} s"
         return f"no majority has answered for {now - heard:.1f} s" if now - heard > settings.election_max_s else ""
@@ -106,8 +108,9 @@ class Leader:
         if replica == self.raft.replica:
             return now
         peer = self.peers[replica]
-        is_held_up = not peer.is_lost and now < peer.answered + self.raft.settings.held_up_s
-        return now if is_held_up else peer.answered
+        # A follower is silent while it appends.
+        patience_s = self.raft.settings.held_up_s + peer.flight_bytes / SLOWEST_BYTES_PER_S
+        return now if not peer.is_lost and now < peer.answered + patience_s else peer.answered
 
     def turn(self, now: float) -> bool:
         """Commit, and send what is due. False: the group goes on without this replica."""
@@ -130,7 +133,10 @@ class Leader:
         if now >= self.next_round:
             self._begin_round(now)
         for peer in self.peers.values():
+            before = peer.flight_bytes
             self._feed(peer, now)
+            if peer.flight_bytes > before + LARGE_BYTES:
+                break
         return True
 
     def _begin_round(self, now: float) -> None:

@@ -29,10 +29,10 @@ class Peer:
         self._question = sent        # the entry of the last probe
         self._window = 1             # how many messages may be in flight
         self._flights: deque[tuple[int, int]] = deque()      # (last entry, bytes) of each unanswered message
-        self._flight_bytes = 0
+        self.flight_bytes = 0
 
     def has_room(self, messages: int, bytes_max: int) -> bool:
-        return len(self._flights) < min(messages, self._window) and self._flight_bytes < bytes_max
+        return len(self._flights) < min(messages, self._window) and self.flight_bytes < bytes_max
 
     @property
     def is_recovering(self) -> bool:
@@ -48,7 +48,7 @@ class Peer:
         if not self._flights:
             self.asked = now
         self._flights.append((last, size))
-        self._flight_bytes += size
+        self.flight_bytes += size
         self.sent = last
 
     def acknowledged(self, last: int, now: float) -> None:
@@ -57,7 +57,7 @@ class Peer:
         self.sent = max(self.sent, self.match) if self.streaming else self.match
         self.streaming = True
         while self._flights and self._flights[0][0] <= self.match:
-            self._flight_bytes -= self._flights.popleft()[1]
+            self.flight_bytes -= self._flights.popleft()[1]
             self._window += 1
             self.asked = now
 
@@ -75,4 +75,4 @@ class Peer:
         self.streaming = False
         self._window = 1
         self._flights.clear()
-        self._flight_bytes = 0
+        self.flight_bytes = 0

@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import errno
 import time
+from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -40,7 +41,7 @@ HEAD_BYTES = len(VERSION) + CLUSTER_BYTES
 FRAME_BYTES_MAX = 64 << 20           # a node of an older version sends and takes whole frames up to this size
 CONTROL_FRAMES_MAX = 1000            # that wait for one connection
 BULK_FRAMES_MAX = 2 * WHOLE_BYTES_MAX // PIECE_BYTES
-FRAMES_A_TURN = 256
+FRAMES_A_TURN = 256                  # received, or sent as pieces to one node
 # ZeroMQ's own threads exchange pings, so neither the GIL nor a disk delays them. Any whole frame counts as an answer.
 PING_MS = 200
 CONTROL_TIMEOUT_MS = 800             # after that, a node counts as lost
@@ -64,13 +65,16 @@ class _Link:
         self.address, self.host, self.control, self.bulk = address, host, control, bulk
         self.takes_pieces = False
         self.arrived_bytes = 0                               # of the frame on its way, by the last receipt
+        self._backlog: deque[Iterator[bytes]] = deque()      # frames that ZeroMQ gets in later turns
 
     def tend(self, keys: tuple[Keys, ...], now: float) -> bool:
         self.host.refresh(now, self.control.is_up)
         was_up = self.bulk.is_up
         if not self.bulk.tend(self.host.ips, keys, now) and was_up:
             self.takes_pieces, self.arrived_bytes = False, 0         # another version may answer next
+            self._backlog.clear()
         self.read_receipts()
+        self._send_backlog()
         return self.control.tend(self.host.ips, keys, now)
 
     def read_receipts(self) -> None:
@@ -82,11 +86,28 @@ class _Link:
         if len(body) > PIECE_BYTES:
             self.read_receipts()
             if self.takes_pieces:
-                return all(map(self.bulk.send, split(head + PIECE_OF[kind], body)))
+                self._backlog.append(split(head + PIECE_OF[kind], body))
+                return len(self._backlog) > 1 or self._send_backlog()
             self.bulk.send(b"")                              # the receipt may have come between two connections
             if len(body) + HEAD_BYTES >= FRAME_BYTES_MAX:
                 return False
-        return self.bulk.send(b"%b%b%b" % (head, kind, body))
+        frame = b"%b%b%b" % (head, kind, body)
+        if self._backlog:
+            self._backlog.append(iter((frame,)))
+            return True
+        return self.bulk.send(frame)
+
+    def _send_backlog(self) -> bool:
+        """False: it was dropped."""
+        for _ in range(FRAMES_A_TURN):
+            if not self._backlog:
+                break
+            if (frame := next(self._backlog[0], None)) is None:
+                self._backlog.popleft()
+            elif not self.bulk.send(frame):
+                self._backlog.clear()
+                return False
+        return True
 
 
 class Transport:
@@ -169,7 +190,7 @@ class Transport:
 
     def there(self) -> set[int]:
         """The replicas that have been connected without interruption since the last call. Their processes are alive,
-        even if they are silent. Call it at each tick: it also looks after names and connections."""
+        even if they are silent. Call it at each tick: it also looks after names, connections and pieces."""
         now = time.monotonic()
         self._assembly.expire(now)
         return {replica for replica, link in self._links.items() if link.tend(self._keys, now)}

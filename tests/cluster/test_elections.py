@@ -480,3 +480,20 @@ def test_a_replica_that_campaigns_in_vain_reports_it_once() -> None:
     for _ in range(5):
         group.campaign(1, [1])
     assert [change.role for change in group.role_changes[1]] == [Role.PRE_CANDIDATE]
+
+
+def test_a_leader_waits_longer_for_followers_and_a_disk_that_write_a_large_entry() -> None:
+    group = Group(held_up_s=5.0)
+    group.campaign(1)
+    group.hanging.add(1)
+    group.commit(1, bytes(60 << 20))
+    assert [[message.to for message in group.turn(1).messages if isinstance(message, Append) and message.data]
+            for _ in range(2)] == [[2], [3]], "a turn reads it only once"
+    for _ in range(65):
+        group.wait(0.1)
+        group[1].tick(group.now)
+    assert group[1].leading
+    for _ in range(10):
+        group.wait(0.1)
+        group[1].tick(group.now)
+    assert not group[1].leading

@@ -52,6 +52,7 @@ def passes(source: Transport, target: Transport, messages: list[AnyMessage], sec
         assert source.send(messages) == []
         deadline = time.monotonic() + seconds
         while time.monotonic() < deadline and len(arrived) < len(messages):
+            source.there()
             arrived += target.receive()
             time.sleep(0.002)
     return arrived
@@ -141,15 +142,15 @@ def test_a_port_that_is_taken(make: Make) -> None:
 # ---- large frames --------------------------------------------------------------------------------
 
 def test_an_entry_above_the_largest_frame_arrives_and_holds_up_no_heartbeat(make: Make) -> None:
-    messages = [append(65 << 20), Heartbeat(1, 2, 3, 4, 5)]
-    assert passes(make(), make(), messages, 60) == messages[::-1]
+    large, small, heartbeat = append(65 << 20), append(1), Heartbeat(1, 2, 3, 4, 5)
+    assert passes(make(), make(), [large, small, heartbeat], 60) == [heartbeat, large, small]
 
 
 def test_the_sender_learns_how_much_has_arrived(make: Make, monkeypatch: pytest.MonkeyPatch) -> None:
     source, target = make(), make()
     assert connected(source, target, 20)
-    monkeypatch.setattr("phantomdb.cluster.transport.FRAMES_A_TURN", 1)
     source.send([append(3 * pieces.PIECE_BYTES)])
+    monkeypatch.setattr("phantomdb.cluster.transport.FRAMES_A_TURN", 1)
     for expected in ({2: pieces.PIECE_BYTES}, {2: 2 * pieces.PIECE_BYTES}, {2: 3 * pieces.PIECE_BYTES}, {}):
         assert target.sockets()[0].poll(20_000)
         assert len(list(target.receive())) == (not expected)
