@@ -117,7 +117,7 @@ class Transport:
         if len(cluster) != CLUSTER_BYTES:
             raise ValueError(f"a cluster is named by {CLUSTER_BYTES} bytes")
         self._head = VERSION + cluster
-        self._keys = (keys,) if keys else ()                 # it listens with the first, and connects with any
+        self._keys: tuple[Keys, ...] = (keys,) if keys else ()       # see use_keys()
         host, port = self._place(address)
         ip = resolve(host)[0]
         self._context = zmq.Context()

@@ -358,3 +358,21 @@ def test_commits_are_known_to_a_follower_only_as_far_as_it_agrees() -> None:
     raft = group.restart(2)
     raft.step(Heartbeat(1, 2, 2, 1, group.logs[2].last), group.now)
     assert raft.committed == 0
+
+
+def test_commits_make_progress_while_new_bytes_reach_a_majority() -> None:
+    group = Group(5)
+    group.campaign(1)
+    began = group.now
+    group.commit(1, b"large")
+    group.turn(1)
+
+    def progressed(*arrivals: tuple[int, int]) -> float:
+        group.wait(1)
+        for replica, size in arrivals:
+            group[1].arriving(replica, size, group.now)
+        return round(group[1].leading.progressed(group.now) - began)
+
+    assert progressed((2, 100)) == 0, "one follower and the leader are no majority"
+    assert progressed((2, 200), (3, 100)) == 2
+    assert progressed((2, 50), (3, 50)) == 2, "it is sent again, as to full disks"
