@@ -46,14 +46,23 @@ class TooManyRows(Exception):
 
 # -------------------------------------------------------------------- rows in the frame
 
+cdef extern from "Python.h":
+    bint PyObject_IS_GC(object value) noexcept
+    void PyObject_GC_UnTrack(void *value) noexcept
+
+
 cdef tuple pick(list frame, tuple positions):
     cdef Py_ssize_t i, count = PyTuple_GET_SIZE(positions)
     cdef tuple row = PyTuple_New(count)
     cdef object value
+    cdef bint has_containers = count == 0
     for i in range(count):
         value = frame[<Py_ssize_t> <object> PyTuple_GET_ITEM(positions, i)]
+        has_containers |= PyObject_IS_GC(value)
         Py_INCREF(value)
         PyTuple_SET_ITEM(row, i, value)
+    if not has_containers:           # it can be in no cycle, and the garbage collector need not find that out
+        PyObject_GC_UnTrack(<void *> row)
     return row
 
 
