@@ -71,7 +71,7 @@ class Reference(ReferenceRule):
         of_parent = None if access is None or not keys.is_plain or self._has_intervals else ColumnIndex(
             keys.prefix, KeyCodec(keys.codec.columns[:len(order)]), [parents[at] for at in order],
             len(parent.positions), True, False)
-        super().__init__(child, children, parents, of_child, of_parent, self._child_index and keys.codec,
+        super().__init__(child, children, parents, of_child, of_parent, keys.codec if self._child_index else None,
                          on_delete=key.on_delete if child.expiry is None else "", is_deferrable=key.is_deferrable,
                          asks_python=parent.expiry is not None or self._has_intervals)
 
@@ -128,16 +128,16 @@ class Reference(ReferenceRule):
 
     # ---------------------------------------------------------------- the side of the parent
 
-    def note(self, departures: list[tuple[Reference, Departure]], old: Sequence[Value], new: Sequence[Value] | None
-             ) -> None:
-        """Adds to `departures` that the row `old` was deleted (`new` is None) or replaced by `new`."""
+    def departure(self, old: Sequence[Value], new: Sequence[Value] | None) -> Departure | None:
+        """What leaves when the row `old` is deleted (`new` is None) or replaced by `new`; None: nothing."""
         values = self._pick_parent(old)
         if None in values:
-            return
+            return None
         parent_key = self._key_of(values)
         became = None if new is None else self._pick_parent(new)
-        if became is None or None in became or self._key_of(became) != parent_key:
-            departures.append((self, Departure(self.child_table, self.key.name, parent_key, values, became)))
+        if became is not None and None not in became and self._key_of(became) == parent_key:
+            return None
+        return Departure(self.child_table, self.key.name, parent_key, values, became)
 
     def children(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]
                  ) -> list[tuple[Departure, bytes]]:

@@ -22,13 +22,14 @@ from phantomdb.core.query.errors import (
 from phantomdb.core.query.fast.plans import prepare
 from phantomdb.core.query.result import Result, RowStream
 from phantomdb.core.query.session import StalePlan
+from phantomdb.core.query.values.parameters import is_wide
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql import parse
 from phantomdb.frontends.sql.binders import BaseQueryBinder
 from phantomdb.frontends.sql.collections import CollectionFields
 from phantomdb.frontends.sql.names import Names, require_populated
 from phantomdb.frontends.sql.parameters import (
-    PLAIN, Parameters, are_among, equal_parameters, is_wide, parameter_types, parameter_values, passed_types,
+    PLAIN, Parameters, are_among, equal_parameters, parameter_types, parameter_values, passed_types,
 )
 from phantomdb.frontends.sql.parse import CHANGES
 from phantomdb.frontends.sql.plan_cache import CACHED_TEXTS, BoundStatement, FastStatements, PlanCache
@@ -215,7 +216,8 @@ class BaseSqlSession(ABC):
         require_populated(catalog, used)
         # a fast statement would not notice new fields of a collection, or that other parameters are equal
         is_plain = not (fields.versions and fields.are_decisive) and not queries.builder.same_parameters
-        fast = prepare(bound, self.session.executor.prepared, catalog, tag, used) if is_plain else None
+        fast = None if not is_plain else prepare(bound, self.session.executor.prepared, catalog, tag, used,
+                                                 is_typed=queries.variables is not None)
         return BoundStatement(bound, keys, tag, used, fast, catalog.version, fields.versions)
 
     def names_then(self, past: Mapping[int, Catalog], fields: CollectionFields) -> dict[int, Names]:

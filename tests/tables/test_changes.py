@@ -189,6 +189,7 @@ TRIGGER_BODIES = {
     "IF NEW.n > OLD.n THEN UPDATE total SET n = n + NEW.n - OLD.n WHERE id = 1; END IF": True,
     "SELECT n INTO v FROM total WHERE id = 1; NEW.who := v": True, "NEW.who := (SELECT count(*) FROM log)": True,
     "INSERT INTO chain VALUES (NEW.n)": True, "NEW.who := pg_trigger_depth()": True,
+    "INSERT INTO log (note) VALUES (coalesce(v, NEW.n) + 1::bigint)": True,
     "RAISE NOTICE 'n %', NEW.n": False, "NEW.who := nextval('s')": False,
     "FOR i IN 1..2 LOOP INSERT INTO log (note) VALUES (i); END LOOP": False,
     "NEW.who := set_config('my.count', current_setting('my.count') || 'x', false)": False,

@@ -57,6 +57,8 @@ class ParameterTypes:
     or 64; whether a timestamp must have a time zone (None: not checked); a function for values of other classes, which
     returns the value to use, or None if it has another type."""
 
+    is_trusting: bool                # the caller knows the types, so nothing is tested
+
     def __new__(cls, rules: Sequence[tuple[type | None, bool, int, bool | None, Callable[[object], object] | None]]
                 ) -> Self: ...
     def __call__(self, parameters: Sequence[Any]) -> Sequence[Any] | None:

@@ -200,6 +200,7 @@ cdef class ParameterTypes:
 
     cdef list value_classes
     cdef list takers
+    cdef public bint is_trusting     # the caller knows the types, so nothing is tested
     cdef Py_ssize_t count
     cdef ParameterRule *rules
 
@@ -238,6 +239,8 @@ cdef class ParameterTypes:
         cdef object value, values = parameters
         cdef int overflow = 0
         cdef long long number
+        if self.is_trusting:
+            return parameters
         if (type(parameters) is not tuple and type(parameters) is not list) or len(parameters) != self.count:
             return None
         for i in range(self.count):

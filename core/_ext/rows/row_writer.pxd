@@ -38,7 +38,7 @@ cdef struct Work:                    # buffers that one call reuses for all its 
 
 cdef class Unfinished:
     cdef list waiting                # (rules, then the arguments of write_waiting())
-    cdef list cascades               # (reference, start, stop) of the children of deleted parents
+    cdef list cascades               # of deleted parents: (reference, start, stop, the row for SET DEFAULT)
     cdef list departures             # (reference, Departure) of other parents that may have children
     cdef list orphans                # (reference, row key)
     cdef list changes                # (triggers AFTER each row, new row, old row)

@@ -553,14 +553,17 @@ cdef class RowWriter:
             if reference.of_parent.has_null(before):
                 return 0
             start, stop = reference.range_of(before)
-            if now == NULL and (reference.cascades or reference.sets_null):
-                self.later().cascades.append((reference, start, stop))
+            if now == NULL and (reference.cascades or reference.sets_null or reference.sets_default):
+                self.later().cascades.append((reference, start, stop, self.format.decode(
+                    before, reference.parent_positions) if reference.sets_default else None))
                 return 0
             if not (self.unfinished is not None and self.unfinished.waiting) and not reference.children_between(
                     self.core, start, stop, 1):
                 return 0
-        reference.note(self.later().departures, self.format.decode(before, reference.parent_positions),
-                       None if now == NULL else self.format.decode(now, reference.parent_positions))
+        departure = reference.departure(self.format.decode(before, reference.parent_positions),
+                                        None if now == NULL else self.format.decode(now, reference.parent_positions))
+        if departure is not None:
+            self.later().departures.append((reference, departure))
         return 0
 
     cdef int note_change(self, Operation operation, const RowValues *now, const RowValues *before,

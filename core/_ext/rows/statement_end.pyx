@@ -21,21 +21,27 @@ cdef inline list taken(list items):
 
 cpdef int finish(RowWriter writer) except -1:
     cdef Unfinished unfinished = writer.unfinished
-    cdef dict gone = {}              # reference -> the departures that only need verifying
+    cdef dict gone                   # reference -> the departures that only need verifying
     cdef dict changes                # table -> row key -> new values by position, or None to delete the row
+    cdef list defaulted
     cdef tuple item
     if unfinished is None:
         return 0
+    gone, defaulted = {}, []
     while unfinished.waiting or unfinished.cascades or unfinished.departures:
         for item in taken(unfinished.waiting):
             beside(writer, item[0]).write_waiting(*item[1:])
         changes = {}
-        for reference, start, stop in taken(unfinished.cascades):
-            plan_cascade(writer, reference, start, stop, changes)
+        for item in taken(unfinished.cascades):
+            if plan_cascade(writer, item[0], item[1], item[2], changes) and item[3] is not None:
+                defaulted.append(item)
         if unfinished.departures:
             writer.rules.plan_actions(writer.core, writer.rows, taken(unfinished.departures), changes, gone)
         for table, rows in changes.items():
             change_children(beside(writer, writer.rules.of_table(table)), rows)
+    for reference, start, stop, old in defaulted:           # the default may be the value that was just removed
+        if (<ReferenceRule> reference).children_between(writer.core, start, stop, 1):
+            gone.setdefault(reference, []).append(reference.departure(old, None))
     for reference, departures in gone.items():
         reference.check_departures(writer.core, writer.rows, departures)
     for reference, row_key in taken(unfinished.orphans):
@@ -61,8 +67,8 @@ cdef RowWriter beside(RowWriter first, RowRules rules):
     return writer
 
 
-cdef int plan_cascade(RowWriter writer, ReferenceRule reference, bytes start, bytes stop, dict changes) except -1:
-    """Adds the children of a deleted parent to `changes`."""
+cdef bint plan_cascade(RowWriter writer, ReferenceRule reference, bytes start, bytes stop, dict changes) except -1:
+    """Adds the children of a deleted parent to `changes`; returns whether it has any."""
     cdef list children = reference.children_between(writer.core, start, stop, None)
     cdef dict rows, values
     if children:
@@ -72,8 +78,8 @@ cdef int plan_cascade(RowWriter writer, ReferenceRule reference, bytes start, by
                 rows[row_key] = None
             elif (values := rows.setdefault(row_key, {})) is not None:
                 for position in reference.child_positions:
-                    values[position] = None
-    return 0
+                    values[position] = writer.rules.default_mark if reference.sets_default else None
+    return bool(children)
 
 
 cdef int change_children(RowWriter writer, dict rows) except -1:

@@ -52,8 +52,9 @@ cdef class ReferenceRule:            # a foreign key
     cdef readonly object child_table # its id
     cdef RowFormat child_format
     cdef KeyCodec child_index        # the columns of the index that `of_parent` is for; None: the primary key
-    cdef bint cascades               # ON DELETE CASCADE and SET NULL, if they need no Python
+    cdef bint cascades               # ON DELETE CASCADE, SET NULL and SET DEFAULT, unless children expire
     cdef bint sets_null
+    cdef bint sets_default
     cdef ColumnIndex of_child        # the key of a child's parent; None: only parent_key() can make it
     cdef ColumnIndex of_parent       # the prefix of the keys or entries of a parent's children; None: there is none
     cdef bint asks_python            # a parent's key does not tell whether it exists: parent_exists() does

@@ -1,6 +1,6 @@
 """The rules by which the row writer changes a table. core/tables/rules.py makes them, and has the subclasses whose
 methods the writer calls."""
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import Self
 
 from phantomdb.core._ext.rows.document_index import DocumentIndex
@@ -49,7 +49,7 @@ class ReferenceRule:
     def parent_positions(self) -> tuple[int, ...]: ...
     @property
     def is_deferrable(self) -> bool: ...
-    def scan_children(self, core: TransactionCore, start: bytes, stop: bytes, parent_keys: Container[bytes]
+    def scan_children(self, core: TransactionCore, start: bytes, stop: bytes, parent_keys: Collection[bytes]
                       ) -> list[tuple[bytes, bytes]]:
         """(key of the parent, row key) of the rows with start <= key < stop whose parent is among `parent_keys`."""
 

@@ -10,6 +10,7 @@ from cpython.object cimport PyObject
 from libc.stdint cimport uint8_t, uint32_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
+from libc.string cimport memcmp
 
 from ..storage.keys cimport PREFIX_BYTES
 from ..storage.scan cimport Row
@@ -19,7 +20,6 @@ from ..values.key_tuple cimport KeyCodec
 from ..values.record cimport ValueBytes
 from ..values.scalars cimport Buffer, VALUE_INT, buffer_append, buffer_byte, buffer_free, buffer_init
 from .document_index cimport DocumentIndex, Entries, gather_entries
-from .row_expressions cimport RowExpression
 from .row_format cimport ColumnIndex, RowFormat, RowValues, position_array, row_values_free, row_values_init
 from .row_reader cimport ROWS_PREFIX, _RowKeys, _Rows
 
@@ -110,6 +110,7 @@ cdef class ReferenceRule:
         self.child_table, self.child_format = child.table.id, <RowFormat?> child.format
         self.of_child, self.of_parent, self.child_index = of_child, of_parent, child_index
         self.cascades, self.sets_null = on_delete == "cascade", on_delete == "set null"
+        self.sets_default = on_delete == "set default"
         self.child_positions, self.parent_positions = tuple(child_positions), tuple(parent_positions)
         self.is_deferrable, self.asks_python = is_deferrable, asks_python
 
@@ -168,6 +169,7 @@ cdef class ReferenceRule:
         cdef list children = []
         cdef bint with_key = self.of_child is None or self.of_child.has_any(
             row_format.key_positions, 0 if row_format.has_hidden_key else row_format.keys.count)
+        cdef bytes only = next(iter(parent_keys)) if len(parent_keys) == 1 else None
         cdef const char *row_key
         cdef RowValues values
         cdef Buffer key
@@ -181,7 +183,9 @@ cdef class ReferenceRule:
                 row_key, key.size = rows.scan.buffer + row.key_offset + skipped, 0
                 checked(row_format.read(row_key, row.key_size - skipped, rows.scan.buffer + row.value_offset,
                                         row.value_size, with_key, &values))
-                if self.put_parent_key(&values, &key) == 1:
+                if self.put_parent_key(&values, &key) == 1 and (only is None or (
+                        key.size == PREFIX_BYTES + len(only) and memcmp(key.data + PREFIX_BYTES, <char *> only,
+                                                                        len(only)) == 0)):
                     parent_key = PyBytes_FromStringAndSize(key.data + PREFIX_BYTES, key.size - PREFIX_BYTES)
                     if parent_key in parent_keys:
                         children.append((parent_key, PyBytes_FromStringAndSize(row_key, row.key_size - skipped)))

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 MAX_DEPTH = 8                            # of triggers; the session counts deeper ones against its own limit
 # Volatile functions that leave no trace, so that a statement with them may run twice.
-_REPEATABLE = frozenset({"gen_random_uuid", "uuid_generate_v4", "clock_timestamp", "timeofday"})
+_REPEATABLE = frozenset({"random", "gen_random_uuid", "uuid_generate_v4", "clock_timestamp", "timeofday"})
 
 
 class NeedsSession(Exception):

@@ -63,6 +63,7 @@ def prepare(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog)
     fast = _of_values(program, change, fits, catalog) if query is None else _of_query(
         program, change, fits, read or _read_few(query), catalog)
     fast.add_relations(program.reach.fences)
+    fast.fits = fits
     fast.takes_numbers = change.takes_numbers or program.reach.has_triggers
     fast.needs_attempt = program.reach.has_triggers or any(facts(part).traits & CONTEXT for part in parts)
     if program.names:
@@ -82,6 +83,7 @@ class SessionChange(FastStatement):
                  fast: FastChange | None) -> None:
         super().__init__(catalog, program.tag, True)
         self._program, self._fits, self._read, self._fast = program, fits, read, fast
+        self.fits = fits
         self._passed = self._to_pass = 1                     # the first run binds the statements of the triggers
 
     def add_relations(self, relations: Iterable[int]) -> None:

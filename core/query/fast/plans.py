@@ -23,13 +23,15 @@ if TYPE_CHECKING:
     from phantomdb.core.query.fast.statements import FastStatement
 
 
-def prepare(statement: plan.Statement, prepared: PreparedQueries, catalog: Catalog, tag: str, used: Iterable[int]
-            ) -> FastStatement | None:
+def prepare(statement: plan.Statement, prepared: PreparedQueries, catalog: Catalog, tag: str, used: Iterable[int], *,
+            is_typed: bool = False) -> FastStatement | None:
     """The fast statement, or None. `catalog`: the one with which the statement was bound; `used`: the relations that it
-    names."""
+    names. `is_typed`: its parameters are variables, whose values always have the declared types."""
     fast = _prepared(statement, prepared, catalog, tag)
     if fast is not None:
         fast.add_relations(used)
+        if is_typed and fast.fits is not None:
+            fast.fits.is_trusting = True
         prepared.keep_first(statement, fast)
     return fast
 

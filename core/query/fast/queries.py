@@ -31,16 +31,17 @@ def prepare(prepared: PreparedQuery, tag: str) -> FastStatement | None:
 class FastQuery(FastStatement):
     """`fits` tests whether parameters have the types with which the query was bound; run() refuses others."""
 
-    __slots__ = ("columns", "fits", "names", "prepared")
+    __slots__ = ("_fits", "columns", "names", "prepared")
 
     def __init__(self, prepared: PreparedQuery, tag: str, fits: ParameterTypes) -> None:
         super().__init__(prepared.catalog, tag, True)
-        self.prepared, self.fits = prepared, fits
+        self.prepared, self.fits, self._fits = prepared, fits, fits
         query = prepared.query
         self.names, self.columns = tuple(query.names), tuple([column.type for column in query.columns])
 
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
-        if session.statement_timeout_s is not None or session.is_failed or (values := self.fits(parameters)) is None:
+        values = self._fits(parameters)
+        if values is None or session.statement_timeout_s is not None or session.is_failed:
             return None
         rows = session.rows
         if rows is not None:
@@ -66,5 +67,5 @@ class FastQuery(FastStatement):
 
     def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
         attempt.use(self.used, self.fences)
-        rows = None if (values := self.fits(parameters)) is None else self.prepared.rows(attempt.core, values)
+        rows = None if (values := self._fits(parameters)) is None else self.prepared.rows(attempt.core, values)
         return None if rows is None else Result(self.names, self.columns, rows, None, self.tag, len(rows))

@@ -33,6 +33,7 @@ from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.query.result import Result
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.row_expressions import ParameterTypes
     from phantomdb.core._ext.rows.row_reader import RowReader
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.query.session_state import SessionState
@@ -54,11 +55,12 @@ class FastStatement:
     with which it was bound. `used`: the relations that it names; a transaction in which it runs commits only if none of
     their definitions has changed."""
 
-    __slots__ = ("catalog", "fences", "is_exact", "tag", "used", "version_row")
+    __slots__ = ("catalog", "fences", "fits", "is_exact", "tag", "used", "version_row")
 
     def __init__(self, catalog: Catalog, tag: str, is_exact: bool) -> None:
         self.tag, self.catalog, self.is_exact = tag, catalog, is_exact
         self.used: frozenset[int] = frozenset()
+        self.fits: ParameterTypes | None = None              # its test of the parameters, if it has one
         self.fences: tuple[bytes, ...] = ()                  # the internal keys of their definitions
         self.version_row = catalog.stored_version.to_bytes(VERSION_BYTES, "big")
 
@@ -247,7 +249,8 @@ class FastChange(FastStatement):
             return None
         count = changed if self.names is None else len(changed)
         attempt.caller.engine.figures.note(self.table, count)
-        return Result(self.names or (), self.types, self.names and changed, None, self.tag, count)
+        rows = None if self.names is None else changed
+        return Result(self.names or (), self.types, rows, None, self.tag, count)
 
     def run_many(self, session: SessionState, rows: Sequence[Parameters]) -> int | None:
         """run() for each row of parameters, all or none. Returns the total number of changed rows."""
@@ -296,6 +299,8 @@ class FastChange(FastStatement):
 
     def _attempted(self, session: SessionState, apply: Change, core: TransactionCore, parameters: Any,
                    rows: RowTransaction | None = None) -> Any:
+        if session.configuration is not None and session.configuration.chance is not None:
+            return None                                      # after setseed() a second run would draw other numbers
         attempt = Attempt(session, self.catalog, core, rows)
         token = context.enter(cast("context.StatementContext", attempt))
         try:
