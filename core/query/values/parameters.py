@@ -11,7 +11,7 @@ from typing import Any
 
 from phantomdb.core._ext.values.objects import register_conversion
 from phantomdb.core.query.errors import DatetimeOutOfRange, StatementTooComplex
-from phantomdb.core.values import Interval, uuid_class
+from phantomdb.core.values import Interval, is_uuid, uuid_class
 
 _OWN = frozenset({None.__class__, bool, int, float, str, bytes, Decimal, datetime.date, datetime.timedelta})
 
@@ -91,7 +91,7 @@ def _of_subclass(value: Any) -> Any:
         case Mapping():
             return own_value(dict(value))
     uuids = uuid_class()
-    return uuids(int=value.int) if uuids is not None and isinstance(value, uuids) else value
+    return uuids(int=value.int) if uuids is not None and is_uuid(value) else value
 
 
 def bound_value(value: Any) -> Any:
