@@ -39,8 +39,8 @@ def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -
     files = source.store.file_system
     if files.exists(target) and files.list_dir(target):
         raise FileAlreadyExists("a new or empty folder is needed", path=target)
-    restored = Database(target, Options.of({**source.store.stored.known, "partitions": source.options.partitions,
-                                            "file_system": source.options.file_system}))
+    restored = Database(target, Options(partitions=source.options.partitions, file_system=source.options.file_system)
+                        .with_values(source.store.stored.known))
     try:
         try:
             with everything_at(source.store, moment) as kinds:

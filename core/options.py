@@ -116,9 +116,9 @@ class Options(Declared):
                 "level0_compaction_count <= level0_slowdown_count < level0_stop_count must hold, not "
                 f"{self.level0_compaction_count}, {self.level0_slowdown_count}, {self.level0_stop_count}")
 
-    @classmethod
-    def of(cls, values: Mapping[str, Any]) -> Options:
-        return cls(**values)
+    def with_values(self, values: Mapping[str, Any]) -> Options:
+        """A changed copy. Raises InvalidArgument."""
+        return replace(self, **values)
 
     @property
     def to_store(self) -> dict[str, StoredValue]:
@@ -136,7 +136,7 @@ class Options(Declared):
         share = min(1.0, (memory_bytes // 2 - values["memtable_bytes"]) / sum(values[name] for name in others))
         for name in others:
             values[name] = max(int(values[name] * share), self.__dataclass_fields__[name].metadata["low"])
-        return replace(self, **{name: value for name, value in values.items() if not self.is_named(name)})
+        return self.with_values({name: value for name, value in values.items() if not self.is_named(name)})
 
     @property
     def memtable_capacity_bytes(self) -> int:

@@ -15,8 +15,8 @@ import pytest
 OPENING = {
     "": "core",
     "core": """
-        _ext catalog database declarations errors instance instead options resource roles standard_files stopping
-        storage transactions""",
+        _ext catalog database declarations errors instance instead machine options resource roles standard_files
+        stopping storage transactions""",
     "core._ext": "dataclass storage",
     "core._ext.storage": """
         block bridge cache census claims compaction compression constants control engine files folders frames gaps guard
@@ -25,20 +25,21 @@ OPENING = {
         table_writer transaction values view write_set""",
     "core.catalog": "keys upkeep",
     "core.storage": """
-        background file_names limits locks manifest picker store store_files term timestamps transactions tree""",
+        background file_names limits locks manifest picker store store_files stored_options term timestamps transactions
+        tree""",
 }
 STATEMENT = {
     "": "frontends",
     "core": "advisory_locks bounded frontends pattern query tables values version",
     "core._ext": "rows text values",
     "core._ext.rows": "row_collectors row_expressions row_operators row_reader writes",
-    "core._ext.text": "sql_text",
+    "core._ext.text": "deep_calls sql_text",
     "core._ext.values": "document field_path key_tuple key_values objects record scalars",
     "core.catalog": "catalog codec maps objects sequences storage",
     "core.query": """
         builder cancellation context engine errors execution fast functions live plan planning query_executor result
         rows session session_routines session_services session_state values""",
-    "core.query.fast": "plans prepared queries statements",
+    "core.query.fast": "attempts parameters plans prepared queries statements",
     "core.query.functions": "index registry",
     "core.query.planning": "facts optimizer rewrite",
     "core.query.rows": "common evaluate executor parts",

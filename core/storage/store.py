@@ -74,13 +74,13 @@ class LocalStore(StoreFiles):
             self._store_options(self.stored.changed(named))
         values = {**named, **self.stored.known} if self.options.replicated else {**self.stored.known, **named}
         self.manifest.set_level_count(int(values.get("level_count", len(self.tree.partitions[0]))))
-        self.options = replace(self.options, **{**values, "level_count": len(self.tree.partitions[0])})
+        self.options = self.options.with_values({**values, "level_count": len(self.tree.partitions[0])})
 
     def _store_options(self, stored: StoredOptions) -> None:
         with self.mutex:
             if stored.version > self.stored.version:
                 stored_options.write(self.file_system, self.directory, stored)
-                self.stored, self.options = stored, replace(self.options, **stored.known)
+                self.stored, self.options = stored, self.options.with_values(stored.known)
 
     def follow_options(self) -> None:
         """Takes the options of the cluster, if they are newer than the stored ones."""

@@ -53,7 +53,7 @@ def decode(data: bytes, path: str) -> StoredOptions:
     try:
         content = json.loads(line)
         stored = StoredOptions(content["version"], dict(content["options"]))
-        Options.of(stored.known)
+        Options().with_values(stored.known)
         if rest == b"%08x\n" % crc32c_of(line) and type(stored.version) is int:
             return stored
     except (ValueError, TypeError, KeyError, RecursionError, InvalidArgument):

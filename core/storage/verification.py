@@ -120,7 +120,7 @@ class Verification:
         if self._progress is not None:
             self._progress(name, self.counts["bytes"], max(self.total_bytes, self.counts["bytes"]))
 
-    def guarded(self, name: str, check: Callable[[], None]) -> PhantomError | None:
+    def guarded(self, name: str, check: Callable[[], object]) -> PhantomError | None:
         """Runs the check of one file. Returns the damage found, unless it is raised."""
         damage: PhantomError
         try:

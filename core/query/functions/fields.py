@@ -7,7 +7,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Callable
 from decimal import Decimal
-from typing import Any
+from typing import Any, cast
 
 from phantomdb.core.query.errors import DatatypeMismatch, NullValueNotAllowed, NumericValueOutOfRange
 from phantomdb.core.query.functions import long_arrays
@@ -46,7 +46,7 @@ def _set_fields(document: dict[str, Any] | None, *pairs: Any) -> dict[str, Any]:
             if value is None:
                 node.pop(path[-1], None)
             elif type(value) is int and is_small_long(old := node.get(path[-1])):        # SQL has one kind of integer
-                node[path[-1]] = type(old)(value)
+                node[path[-1]] = cast("type[int]", type(old))(value)
             else:
                 node[path[-1]] = None if value is JSON_NULL else value
     return changed

@@ -35,7 +35,7 @@ class SharedOptions:
         """For the leader. Raises InvalidArgument and NotLeader."""
         if unknown := set(named) - set(STORED):
             raise InvalidArgument(f"the leader's version stores no option {min(unknown)}")
-        Options.of(named)
+        Options().with_values(named)
         with self._mutex:
             self._served.database.store.share_options(named)
 
