@@ -20,6 +20,7 @@ from phantomdb.core.query import plan
 from phantomdb.core.query.errors import (
     CharacterNotInRepertoire, FeatureNotSupported, QueryError, StatementTooComplex, SyntaxFailure,
 )
+from phantomdb.core.query.fast import control
 from phantomdb.core.query.fast.statements import FastChange, FastStatement
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.result import Result, Row, RowStream
@@ -232,6 +233,8 @@ class SqlSession(BaseSqlSession):
                                                 bound.used, bound.version)
 
                 return self.bound(statement, parameters, work)
+            if key is not None and statement.word in control.TAGS and statement.text.strip().upper() == statement.word:
+                self._fast.put(key[0], control.Control(statement.word))
             from phantomdb.frontends.sql import utility
             return utility.run(self, statement, parameters)
         except QueryError as error:
