@@ -182,8 +182,11 @@ class Reference(ReferenceRule):
 def reference_of(rows: RowTransaction, table: Table, key: ForeignKey) -> Reference:
     """A foreign key of the table, whose target must keep its definition until the commit."""
     rows.fence(key.target)
-    return next(reference for reference in rows.layouts.rules(rows.catalog, table.id).parents
-                if reference.key.name == key.name)
+    child, parent = rows.layouts.of(table), rows.layouts.of(rows.catalog.table(key.target))
+    reference: Reference | None = rows.layouts.references.get((table.id, key.name))
+    if reference is None or reference.child is not child or reference.parent is not parent:
+        reference = rows.layouts.references[table.id, key.name] = Reference(child, key, parent)
+    return reference
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,13 +2,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.tables.layout import TableLayout
-    from phantomdb.core.tables.rules import TableRules
 
 
 class LayoutCache:
@@ -16,7 +14,8 @@ class LayoutCache:
 
     def __init__(self) -> None:
         self._layouts: dict[int, TableLayout] = {}
-        self._rules: dict[tuple[int, bool], TableRules] = {}
+        self.rules: dict[tuple[int, bool], Any] = {}             # of rules.rules_of
+        self.references: dict[tuple[int, str], Any] = {}         # of constraints.reference_of
 
     def of(self, table: Table) -> TableLayout:
         """Any thread may call this; concurrent callers may compute the same layout twice."""
@@ -26,18 +25,10 @@ class LayoutCache:
             layout = self._layouts[table.id] = TableLayout(table)
         return layout
 
-    def rules(self, catalog: Catalog, table: int, *, fires_triggers: bool = True) -> TableRules:
-        """The rules for changes of a table. They depend on other tables, too, so each catalog has its own. Raises
-        UndefinedTable."""
-        rules = self._rules.get((table, fires_triggers))
-        if rules is None or rules.catalog.version != catalog.version:
-            from phantomdb.core.tables.rules import TableRules
-            rules = self._rules[table, fires_triggers] = TableRules(self, catalog, table, fires_triggers)
-        return rules
-
     def keep_only(self, tables: Iterable[int]) -> None:
         """Removes the layouts of tables that no longer exist."""
         kept = set(tables)
         for number in [number for number in self._layouts if number not in kept]:
             self._layouts.pop(number, None)
-        self._rules.clear()
+        self.rules.clear()
+        self.references.clear()

@@ -39,6 +39,15 @@ if TYPE_CHECKING:
 CACHED_OPERATIONS = 200              # of one table
 
 
+def rules_of(layouts: LayoutCache, catalog: Catalog, table: int, *, fires_triggers: bool = True) -> TableRules:
+    """The rules for changes of a table. They depend on other tables, too, so each catalog has its own. Raises
+    UndefinedTable."""
+    rules: TableRules | None = layouts.rules.get((table, fires_triggers))
+    if rules is None or rules.catalog.version != catalog.version:
+        rules = layouts.rules[table, fires_triggers] = TableRules(layouts, catalog, table, fires_triggers)
+    return rules
+
+
 class TableRules(RowRules):
     """The rules of one table in one catalog; all threads share them. Without `fires_triggers` they are for the
     database's own work on rows."""
@@ -79,7 +88,7 @@ class TableRules(RowRules):
 
     def of_table(self, table: int) -> TableRules:
         """The rules of another table, or of this one, for the actions of foreign keys."""
-        return self if table == self.number else self.layouts.rules(self.catalog, table)
+        return self if table == self.number else rules_of(self.layouts, self.catalog, table)
 
     # ---------------------------------------------------------------- operations
 
@@ -140,7 +149,7 @@ class TableRules(RowRules):
         """Removes a row that holds a key if it has expired by the clock of `rows`; returns whether it had."""
         if rows is None or rows.get(self.layout, row_key) is not None:
             return False
-        rules = self.layouts.rules(self.catalog, self.number, fires_triggers=False)
+        rules = rules_of(self.layouts, self.catalog, self.number, fires_triggers=False)
         return RowWriter(rules, rows.transaction.core, rows, rows.sequences, unfinished).delete_one(
             rules.deleting(), row_key)
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.rows.row_writer import Unfinished
 from phantomdb.core._ext.rows.statement_end import finish
 from phantomdb.core.query.errors import WrongObjectType
+from phantomdb.core.tables.rules import rules_of
 from phantomdb.core.tables.writer import TableWriter
 
 if TYPE_CHECKING:
@@ -36,7 +37,7 @@ class RowStatement:
         rows, which fires no triggers. UndefinedTable; WrongObjectType: a materialized view, unless it is upkeep."""
         writer = self._writers.get(table)
         if writer is None:
-            rules = self.rows.layouts.rules(self.rows.catalog, table, fires_triggers=not is_upkeep)
+            rules = rules_of(self.rows.layouts, self.rows.catalog, table, fires_triggers=not is_upkeep)
             if not is_upkeep:
                 require_changeable(rules.table)
             writer = self._writers[table] = TableWriter(rules, self.rows, self._unfinished)

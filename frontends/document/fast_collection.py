@@ -13,6 +13,7 @@ from phantomdb.core._ext.rows.document_writer import DocumentWriter
 from phantomdb.core._ext.rows.writes import begin
 from phantomdb.core.catalog.objects import IndexState
 from phantomdb.core.query.fast.statements import FastChange
+from phantomdb.core.tables.rules import rules_of
 from phantomdb.frontends.document.documents import Documents, PlainDocuments
 from phantomdb.frontends.document.filters import PLAIN
 from phantomdb.frontends.document.limits import check_of
@@ -55,7 +56,7 @@ class FastCollection(FastChange):
         documents = document_table(session.engine, table)
         if documents.plain is None or catalog.referencing(table.id):
             return None
-        return cls(catalog, documents, DocumentWriter(session.engine.tables.layouts.rules(catalog, table.id)))
+        return cls(catalog, documents, DocumentWriter(rules_of(session.engine.tables.layouts, catalog, table.id)))
 
     def write(self, session: Session, work: Callable[[Documents], T]) -> tuple[T] | None:
         """Runs `work` in a transaction: (result,). None: nothing was changed, take the general path."""

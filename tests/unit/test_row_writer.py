@@ -22,6 +22,7 @@ from phantomdb.core.catalog.storage import VERSION_BYTES, fence_key
 from phantomdb.core.errors import LimitExceeded, RetryableConflict, TransactionClosed
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.errors import QueryError, UniqueViolation
+from phantomdb.core.tables.rules import rules_of
 from phantomdb.core.values import (
     BIGINT, BOOL, BYTES, DATE, DOUBLE, INT, INTERVAL, JSON, NUMERIC, REAL, SMALLINT, TEXT, TIME, TIMESTAMP,
     TIMESTAMPTZ, UUID_TYPE, Interval, Kind, Type, char, decimal, varchar,
@@ -38,7 +39,7 @@ def inserter(house: House, table: int) -> Callable[[Any, list[Any]], Any]:
     """A function that inserts unconverted rows in a transaction, skips those whose keys are taken, and counts the
     others."""
     with house.transaction() as rows:
-        rules = rows.layouts.rules(rows.catalog, table)
+        rules = rules_of(rows.layouts, rows.catalog, table)
         change = RowInsert(rules.inserting(tuple(range(len(rules.table.columns)))), rows.sequences,
                            conflict=OnConflict(None))
     return lambda core, source: change.attempt(core, None, source, (), True, None)

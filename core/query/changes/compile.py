@@ -16,6 +16,7 @@ from phantomdb.core.query.changes.programs import ChangeProgram, over_row
 from phantomdb.core.query.planning.facts import PARAMETER, SUBQUERY, WRITES, facts, traits_of
 from phantomdb.core.query.planning.rewrite import columns_of, outputs, references, substitute, transform, walk
 from phantomdb.core.tables.reach import reach_of
+from phantomdb.core.tables.rules import rules_of
 from phantomdb.core.tables.statement import require_changeable
 from phantomdb.core.values import BYTES
 
@@ -46,7 +47,7 @@ class _Compiler:
 
     def __init__(self, statement: plan.Change, engine: QueryEngine, catalog: Catalog) -> None:
         self.statement, self.numbers = statement, engine.tables.sequences
-        self.rules = engine.tables.layouts.rules(catalog, statement.table)
+        self.rules = rules_of(engine.tables.layouts, catalog, statement.table)
         require_changeable(self.rules.table)
         self.positions = self.rules.layout.positions
         self.width = len(self.positions)

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.rows.row_expressions import (
@@ -28,7 +28,6 @@ from phantomdb.core.tables.rows import DEFAULT
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_changes import RowChange
     from phantomdb.core.query.changes.merges import RowMerge
-    from phantomdb.core.query.query_executor import QueryExecutor
     from phantomdb.core.tables.reach import Reach
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
@@ -36,6 +35,13 @@ if TYPE_CHECKING:
 Row = tuple[Any, ...]
 Cells = tuple[tuple[RowExpression, ...], ...]
 PART_ROWS = 1000                         # rows that INSERT ... SELECT holds as Python's values at a time
+
+
+class Queries(Protocol):
+    """What a change needs of the QueryExecutor."""
+
+    def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str) -> Result: ...
+    def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +68,7 @@ class ChangeProgram:
     names: tuple[str, ...]               # of RETURNING
     types: tuple[Type, ...]
 
-    def run(self, executor: QueryExecutor, rows: RowTransaction, parameters: Sequence[Any],
+    def run(self, executor: Queries, rows: RowTransaction, parameters: Sequence[Any],
             source: list[Row] | None = None) -> int | list[Row]:
         """Changes rows, and returns their number or the rows of RETURNING. `source`: the result of the query, if the
         caller has it. After an error the caller rolls back to a mark."""

@@ -378,8 +378,7 @@ def in_utc(local: datetime.datetime, zone: datetime.tzinfo) -> datetime.datetime
 def to_local(moment: datetime.datetime) -> datetime.datetime:
     """What clocks in the session's zone show at `moment`."""
     try:
-        local = moment.astimezone(context.current().zone)
-        return datetime.datetime.combine(local, local.time())            # much faster than replace(tzinfo=None)
+        return moment.astimezone(context.current().zone).replace(tzinfo=None)
     except OverflowError:
         raise DatetimeOutOfRange("timestamp out of range") from None
 
