@@ -11,6 +11,9 @@ queue is dropped, and consensus is told.
 A bulk connection begins with an empty frame, which the receiver answers with a receipt. A node of an older version
 does not, and gets its frames whole.
 
+A node that cannot connect to another says so backwards on that one's control connection, if there is one. So both know
+of a link that works one way only, and neither takes the other for busy.
+
 Without keys a node talks to this machine only. With keys connections are encrypted, and a peer that lacks the cluster's
 key is refused before any of its messages is read.
 """
@@ -36,6 +39,7 @@ from phantomdb.cluster.pieces import PIECE_BYTES, RECEIPT, WHOLE_BYTES_MAX, Asse
 VERSION = b"\x01"
 CLUSTER_BYTES = 16
 CONSENSUS, CHECKPOINTS, KEYS = b"c", b"p", b"k"
+UNREACHABLE = b"u"
 PIECE_OF = {CONSENSUS: b"C", CHECKPOINTS: b"P"}
 HEAD_BYTES = len(VERSION) + CLUSTER_BYTES
 FRAME_BYTES_MAX = 64 << 20           # a node of an older version sends and takes whole frames up to this size
@@ -64,6 +68,8 @@ class _Link:
     def __init__(self, address: str, host: Host, control: Connection, bulk: Connection) -> None:
         self.address, self.host, self.control, self.bulk = address, host, control, bulk
         self.takes_pieces = False
+        self.reads_backwards = False                         # unlike takes_pieces, it outlasts the connection
+        self.inbound = b""                                   # the ROUTER's name for the node's control connection
         self.arrived_bytes = 0                               # of the frame on its way, by the last receipt
         self._backlog: deque[Iterator[bytes]] = deque()      # frames that ZeroMQ gets in later turns
 
@@ -75,12 +81,14 @@ class _Link:
             self._backlog.clear()
         self.read_receipts()
         self._send_backlog()
-        return self.control.tend(self.host.ips, keys, now)
+        was_up = self.control.tend(self.host.ips, keys, now)
+        return self.control.last_answer() != UNREACHABLE and was_up
 
     def read_receipts(self) -> None:
         receipt = self.bulk.last_answer()
         if receipt is not None and len(receipt) == RECEIPT.size:
-            self.takes_pieces, (self.arrived_bytes,) = True, RECEIPT.unpack(receipt)
+            self.takes_pieces = self.reads_backwards = True
+            [self.arrived_bytes] = RECEIPT.unpack(receipt)
 
     def send_bulk(self, head: bytes, kind: bytes, body: bytes) -> bool:
         if len(body) > PIECE_BYTES:
@@ -189,11 +197,15 @@ class Transport:
             link.bulk.close()
 
     def there(self) -> set[int]:
-        """The replicas that have been connected without interruption since the last call. Their processes are alive,
-        even if they are silent. Call it at each tick: it also looks after names, connections and pieces."""
+        """The replicas that have been connected both ways since the last call. Their processes are alive, even if they
+        are silent. Call it at each tick: it also looks after names, connections and pieces."""
         now = time.monotonic()
         self._assembly.expire(now)
-        return {replica for replica, link in self._links.items() if link.tend(self._keys, now)}
+        there = {replica for replica, link in self._links.items() if link.tend(self._keys, now)}
+        for link in self._links.values():
+            if not link.control.is_up and link.inbound and link.reads_backwards:
+                self._receiver.send_multipart([link.inbound, UNREACHABLE])
+        return there
 
     def arriving(self) -> dict[int, int]:
         """For each replica to which a large frame is on its way: how many of its bytes have arrived."""
@@ -272,7 +284,11 @@ class Transport:
         if frame[:HEAD_BYTES] != self._head:
             raise ValueError("of another cluster or version")
         if decode := _decode.get(kind):
-            return decode(body)
+            messages = decode(body)
+            if (kind == CONSENSUS and messages and type(messages[0]) is not Append
+                    and (link := self._links.get(messages[0].sender))):
+                link.inbound = connection
+            return messages
         if kind not in _WHOLE_OF:
             raise ValueError("of an unknown kind")
         arrived, is_whole = self._assembly.add(connection, body, time.monotonic())

@@ -255,3 +255,22 @@ def test_a_node_that_listens_with_new_keys_ends_connections_made_with_the_old(ma
         eventually(lambda source=source: not list(target.receive()) and 2 not in source.there())
     assert passes(informed, target, [message], 20) == [message]
     assert passes(left_out, target, [message], 0.5) == []
+
+
+# ---- one way -------------------------------------------------------------------------------------
+
+def test_both_ends_know_of_a_link_that_works_one_way(make: Make) -> None:
+    """Each knows the other as replica 2."""
+    old, new = new_keys(), new_keys()
+    one, other = make(keys=old), make(keys=old)
+    assert connected(one, other, 20) and passes(other, one, [Heartbeat(2, 2, 3, 4, 5)], 20)
+    other.use_keys((new, old))                               # `one` is locked out, but `other` stays connected
+
+    def is_there() -> list[bool]:
+        assert not [*one.receive(), *other.receive()]
+        return [2 in one.there(), 2 in other.there()]
+
+    eventually(lambda: is_there() == [False, False])
+    assert other._links[2].control.is_up
+    one.use_keys((old, new))
+    eventually(lambda: is_there() == [True, True])
