@@ -17,7 +17,6 @@ import msgspec
 
 from phantomdb.cluster import members as formats
 from phantomdb.cluster.identity import Identity, packed
-from phantomdb.cluster.key_renewal import Progress
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.node import Node
@@ -416,12 +415,13 @@ class Member:
             time.sleep(PAUSE_S)
         return self.node.raft.leader
 
-    def _renew_keys(self, generation: int) -> Progress:
+    def _renew_keys(self, generation: int) -> tuple[int, bool, list[int]]:
         """Begin a renewal of the keys between nodes, or say how far the one of this generation has come."""
         self._lead()
         if (renewal := self.node.key_renewal) is None:
             raise InvalidArgument("this cluster was started on a loopback address, so its nodes have no keys")
-        return self.node.call(lambda _raft, _now: renewal.renew(generation))
+        progress = self.node.call(lambda _raft, _now: renewal.renew(generation))
+        return progress.generation, progress.is_done, progress.waiting_for
 
     def _finalize(self) -> int:
         """Switch to the newest format that all nodes read, and return it."""
