@@ -6,7 +6,8 @@
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.instead import hide
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
     from phantomdb.core.frontend_types import GraphqlResponse
     from phantomdb.core.instance import Instance, Use
     from phantomdb.core.query.result import Result
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.session import Savepoint, Session
     from phantomdb.core.storage.store import LocalStore
 
 
@@ -29,6 +30,8 @@ class Transaction(KeyTransaction):
         self._instance, self._use = instance, use        # keeps the database open until the end
         self._session: Session | None = None             # shared by all frontends in this transaction
         self._joined: _Joined | None = None              # this transaction as that session sees it
+        self._at_join: Savepoint | None = None           # of that session, if it was made inside a savepoint
+        self._has_early_savepoint = False                # one was set before there was a session
         super().__init__(store, prefix, isolation, age)
 
     def _begin_holding(self, function: Callable[..., Any] | None = None) -> None:
@@ -65,6 +68,22 @@ class Transaction(KeyTransaction):
             self._session = None
         self._use = None
 
+    @contextmanager
+    def savepoint(self) -> Iterator[None]:
+        """If the block raises, what it did is undone, definitions and settings too, and the transaction continues."""
+        mark, savepoint = self.core.mark(), None if self._session is None else self._session.mark()
+        self._has_early_savepoint |= savepoint is None
+        try:
+            yield
+        except BaseException:
+            if self.core.is_open:
+                savepoint = savepoint or self._at_join
+                if self._session is None or savepoint is None:
+                    self.core.rollback_to(mark)
+                else:
+                    self._session.return_to(savepoint, mark)
+            raise
+
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
         """Runs SQL in this transaction. A statement that fails is undone, and the transaction stays open."""
         result: Result = self.frontend("sql").execute(text, parameters)
@@ -93,6 +112,8 @@ class Transaction(KeyTransaction):
         joined = _Joined(self)
         session.join(joined)
         self._session, self._joined = session, joined
+        if self._has_early_savepoint:
+            self._at_join = session.mark()
 
 
 hide(Transaction, "age", "core", "is_holding", "lock", "settle", "settles", "term", "use")

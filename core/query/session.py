@@ -51,8 +51,11 @@ class StalePlan(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class _Savepoint:
+class Savepoint:
+    """What a transaction can return to."""
+
     name: str
+    depth: int                                               # how many named ones there are, with this one
     mark: int                                                # in the transaction's writes
     catalog: Catalog
     settings: tuple[SessionSettings, SessionSettings | None] | None
@@ -67,7 +70,7 @@ class Session(SessionState):
         super().__init__(database, name, user, role)
         self.executor = Executor(self, self.engine.shared(PreparedQueries, self.engine))
         self._owns_transaction = True
-        self._savepoints: list[_Savepoint] = []
+        self._savepoints: list[Savepoint] = []
         self._later: list[BuildIndex] = []                   # indexes to be built after the commit
         self._frontends: dict[str, Any] = {}
 
@@ -214,11 +217,16 @@ class Session(SessionState):
         self.cursors = {name: cursor for name, cursor in self.cursors.items() if cursor.outlives(is_committed)}
 
     def savepoint(self, name: str) -> None:
+        self._savepoints.append(self.mark(name))
+
+    def mark(self, name: str = "") -> Savepoint:
+        """For return_to(). Without a name it belongs to the program, and no statement can release it."""
         transaction, rows = self._require()
         if self.is_failed:
             raise TransactionAborted
         settings = None if self._settings_before is None else (self._state(), self._settings_after)
-        self._savepoints.append(_Savepoint(name, transaction.core.mark(), rows.catalog, settings, dict(self.cursors)))
+        return Savepoint(name, len(self._savepoints) + bool(name), transaction.core.mark(), rows.catalog, settings,
+                         dict(self.cursors))
 
     def release(self, name: str) -> None:
         """Forgets a savepoint and those after it, and keeps their changes."""
@@ -226,11 +234,14 @@ class Session(SessionState):
 
     def rollback_to(self, name: str) -> None:
         """Undoes what was done since the savepoint, which stays."""
-        position = self._find_savepoint(name)
+        self.return_to(self._savepoints[self._find_savepoint(name)])
+
+    def return_to(self, savepoint: Savepoint, written: int | None = None) -> None:
+        """Undoes the writes, definitions, settings, cursors and savepoints that were made since mark(). `written`: an
+        earlier mark in the writes, from before this session joined."""
         transaction, rows = self._require()
-        savepoint = self._savepoints[position]
-        del self._savepoints[position + 1:]
-        transaction.core.rollback_to(savepoint.mark)
+        del self._savepoints[savepoint.depth:]
+        transaction.core.rollback_to(savepoint.mark if written is None else written)
         self._set_catalog(rows, self._renewed(rows, savepoint.catalog))
         if self._settings_before is not None:
             now, self._settings_after = savepoint.settings or (self._settings_before, None)

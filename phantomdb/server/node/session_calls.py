@@ -12,7 +12,7 @@ from phantomdb.server.node.files import FileCalls
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.session import Savepoint, Session
     from phantomdb.core.transactions import Transaction
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.receipts import Receipts
@@ -30,6 +30,7 @@ class SessionCalls(FileCalls):
         self.database, self.client = database, client
         self._session: Session | None = None
         self._inner: Session | None = None                   # of the last transaction
+        self._savepoints: list[Savepoint] = []               # of that one, by their marks from 1
         self.sql: Any = None
         self.transaction: Transaction | None = None
         self.collections: Bounded[str, Any] = Bounded(COLLECTIONS_MAX)       # for use outside transactions
@@ -88,7 +89,7 @@ class SessionCalls(FileCalls):
         self._inner = self.database.session(session.name, session.user, session.role)
         self._inner.within = self._interruption              # while it waits for its turn
         transaction.use(self._inner)
-        self.transaction = transaction
+        self.transaction, self._savepoints = transaction, []
         if turn is not None and session.may_write:           # a reader meets no conflict, and may take no lock
             try:
                 transaction.sql("SELECT pg_advisory_xact_lock(?)", [turn])
@@ -113,11 +114,21 @@ class SessionCalls(FileCalls):
 
     def call_mark(self) -> Answer:
         """Set the mark of a savepoint."""
-        return Done(self._open().core.mark())
+        self._savepoints.append(self._joined().mark())
+        return Done(len(self._savepoints))
 
     def call_rollback_to(self, mark: int) -> Answer:
-        self._open().core.rollback_to(mark)
+        session = self._joined()
+        if type(mark) is not int or not 0 < mark <= len(self._savepoints):
+            raise InvalidArgument(f"this transaction has no savepoint {mark!r}")
+        session.return_to(self._savepoints[mark - 1])
+        del self._savepoints[mark:]
         return Done()
+
+    def _joined(self) -> Session:
+        if (session := self.inner) is None:
+            raise TransactionClosed
+        return session
 
     def _open(self) -> Transaction:
         if self.transaction is None:
