@@ -10,6 +10,7 @@ import datetime
 import itertools
 import json
 import threading
+import weakref
 from collections.abc import Callable, Sequence
 from copy import copy
 from decimal import Decimal
@@ -228,6 +229,7 @@ class BaseDialect(ReflectingDialect):
         self.name = PGDialect.name
         self._memory = f"{MEMORY}{next(_numbers)}"
         self._keeper: dbapi.Connection | None = None         # keeps the in-memory database alive
+        self._engine: weakref.ref[Engine] | None = None
         self._mutex = threading.Lock()
 
     @classmethod
@@ -259,13 +261,18 @@ class BaseDialect(ReflectingDialect):
             with self._mutex:
                 if self._keeper is None:
                     self._keeper = self.loaded_dbapi.connect(**options)
+                    engine = None if self._engine is None else self._engine()
+                    # only now: with any listener, SQLAlchemy does more work for each statement
+                    if engine is not None and not event.contains(engine, "engine_disposed", self._disposed):
+                        event.listen(engine, "engine_disposed", self._disposed)
         connection = super().connect(*arguments, **options)
         connection._repeat_conflicts()
         return connection
 
     @classmethod
     def engine_created(cls, engine: Engine) -> None:
-        event.listen(engine, "engine_disposed", cls._disposed)
+        assert isinstance(engine.dialect, BaseDialect)
+        engine.dialect._engine = weakref.ref(engine)
 
     @staticmethod
     def _disposed(engine: Any) -> None:

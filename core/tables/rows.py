@@ -10,6 +10,7 @@ import datetime
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import TYPE_CHECKING, Final, Protocol
 
+from phantomdb.core._ext.rows.writes import fence
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from phantomdb.core.catalog.sequences import SequenceStore
@@ -130,6 +131,14 @@ class RowTransaction:
         if writes or self.transaction.isolation != "read committed":
             for relation in relations:
                 self.fence(relation)
+
+    def fence_at(self, relations: frozenset[int], keys: tuple[bytes, ...], *, writes: bool) -> None:
+        """fence_all() for a caller that has the internal keys of the fences."""
+        if self.transaction.isolation == "read committed":
+            self.fence_all(relations, writes=writes)
+        else:
+            fence(self.transaction.core, keys)
+            self.fenced |= relations
 
     # ---- rows
 

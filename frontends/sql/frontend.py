@@ -198,9 +198,10 @@ class SqlSession(BaseSqlSession):
             raise
         return count
 
-    def call(self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None) -> Any:
+    def call(self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None,
+             attempt: Attempt | None = None) -> Any:
         """The value or the rows of a user's function, for core/query/session_routines.py."""
-        return _routines().call(self, function, arguments, columns)
+        return _routines().call(self, function, arguments, columns, attempt)
 
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None,
              attempt: Attempt | None = None) -> Any:

@@ -1,5 +1,5 @@
-"""What a fast change has in place of its session: enough for now(), current_user, and triggers that only compute, and
-read or write few rows.
+"""What a fast statement has in place of its session: enough for now(), current_user, and triggers that only compute,
+and read or write few rows.
 
 An Attempt stands for the statement's context (context.py), and for the session in which a trigger's function runs. It
 has the attributes of both that can be read without an effect. Asking for any other, as a notice, an exception
@@ -9,7 +9,8 @@ undone, and runs in the session.
 from __future__ import annotations
 
 import datetime
-from typing import TYPE_CHECKING, cast
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, cast
 
 from phantomdb.core._ext.rows.writes import fence
 from phantomdb.core.query import plan
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.session_state import SessionState
     from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.core.values import Type
 
 MAX_DEPTH = 8                            # of triggers; the session counts deeper ones against its own limit
 # Volatile functions that leave no trace, so that a statement with them may run twice.
@@ -37,11 +39,12 @@ class NeedsSession(Exception):
     """The statement asks for more than an Attempt has."""
 
 
-def needs_session(part: plan.Part) -> bool:
-    """Whether computing it may have an effect, wait, or read more than rows of tables."""
+def needs_session(part: plan.Part, *, tries_functions: bool = False) -> bool:
+    """Whether computing it may have an effect, wait, or read more than rows of tables. With `tries_functions`, those of
+    users do not count."""
     traits = facts(part).traits
-    return bool(traits & (ROUTINE | ELSEWHERE)) or (bool(traits & VOLATILE) and any(
-        isinstance(call, plan.Call) and call.name not in _REPEATABLE
+    return bool(traits & (ELSEWHERE if tries_functions else ROUTINE | ELSEWHERE)) or (bool(traits & VOLATILE) and any(
+        isinstance(call, plan.Call) and call.name not in _REPEATABLE and call.name != "call routine"
         and volatility_of(call.name, call.arguments) is Volatility.VOLATILE for call in walk(part)))
 
 
@@ -113,4 +116,22 @@ class Attempt:
         if self.open_rows is None:
             fence(self.core, fences)
         elif not relations <= self.open_rows.fenced:
-            self.open_rows.fence_all(relations, writes=True)
+            self.open_rows.fence_at(relations, fences, writes=True)
+
+
+class QueryAttempt(Attempt):
+    """One run of a fast query. It may call those functions of users that only compute, and so needs no transaction."""
+
+    __slots__ = ()
+
+    def __init__(self, caller: SessionState, catalog: Catalog) -> None:
+        super().__init__(caller, catalog, cast("TransactionCore", None), caller.rows)
+
+    def call(self, function: int, arguments: Sequence[Any], _may_write: bool, columns: Sequence[Type] | None = None
+             ) -> Any:
+        """See context.Routines."""
+        return cast("CallingSession", self.caller).frontend("sql").call(
+            self.catalog.objects[function], arguments, columns, self)
+
+    def use(self, relations: frozenset[int], fences: tuple[bytes, ...]) -> None:
+        raise NeedsSession

@@ -2,7 +2,7 @@
 
     one call of the row reader                                reads.py
     changes                                                   changes.py
-    other queries that depend on their tables alone           the row executor, prepared (queries.py)
+    other queries without effects                             the row executor, prepared (queries.py)
 
 The values of a query are parameters and constants, with conversions that depend on no setting. Queries of tables whose
 rows expire need the general path.

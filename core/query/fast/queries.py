@@ -1,31 +1,38 @@
 """Fast statements for queries of the row executor: parameters in, one run of a prepared plan, rows out.
 
-Such a query depends on its tables and parameters alone, and not on the time, a setting or a sequence. It needs no
-Transaction, only the snapshot of its run. Each run asks prepared.py which executor is better; if that is the vector
-executor, the query takes the general path.
+Such a query has no effects. It needs no Transaction, only the snapshot of its run, and an Attempt (attempts.py) if it
+depends on the time, a setting or a user's function. Each run asks prepared.py which executor is better; if that is the
+vector executor, the query takes the general path.
 """
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes
 from phantomdb.core._ext.rows.row_operators import TooManyRows
 from phantomdb.core._ext.rows.row_reader import STALE
+from phantomdb.core.query import context, plan
+from phantomdb.core.query.fast.attempts import Attempt, QueryAttempt, needs_session
 from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.statements import FALLBACK_ERRORS, FastStatement, Parameters
-from phantomdb.core.query.planning.facts import CONTEXT, ELSEWHERE, facts
+from phantomdb.core.query.planning.facts import CONTEXT, ROUTINE, VOLATILE, facts
+from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.result import Result
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.fast.attempts import Attempt
     from phantomdb.core.query.fast.prepared import PreparedQuery
     from phantomdb.core.query.session_state import SessionState
 
 
 def prepare(prepared: PreparedQuery, tag: str) -> FastStatement | None:
     """The query as a fast statement, or None if it cannot be one."""
-    fits = None if facts(prepared.query.plan).traits & (CONTEXT | ELSEWHERE) else fitting(prepared.query.plan)
-    return None if fits is None else FastQuery(prepared, tag, fits)
+    root = prepared.query.plan
+    traits = facts(root).traits
+    if needs_session(root, tries_functions=True) or (fits := fitting(root)) is None:
+        return None
+    if traits & (ROUTINE | VOLATILE) and any(isinstance(part, plan.Scan | plan.With) for part in walk(root)):
+        return None                                          # it would not give up, however many rows it reads
+    return (ContextQuery if traits & CONTEXT else FastQuery)(prepared, tag, fits)
 
 
 class FastQuery(FastStatement):
@@ -56,7 +63,7 @@ class FastQuery(FastStatement):
             else:
                 result_rows = prepared.rows(rows.transaction.core, values, rows=rows)
                 if not self.used <= rows.fenced:
-                    rows.fence_all(self.used, writes=False)
+                    rows.fence_at(self.used, self.fences, writes=False)
                 if rows.transaction.is_holding and not rows.transaction.settle():
                     return None
         except (*FALLBACK_ERRORS, TooManyRows, AttributeError):          # the row executor raises these two as well
@@ -69,3 +76,21 @@ class FastQuery(FastStatement):
         attempt.use(self.used, self.fences)
         rows = None if (values := self._fits(parameters)) is None else self.prepared.rows(attempt.core, values)
         return None if rows is None else Result(self.names, self.columns, rows, None, self.tag, len(rows))
+
+
+class ContextQuery(FastQuery):
+    """A query that needs an Attempt as its context."""
+
+    __slots__ = ()
+
+    def run(self, session: SessionState, parameters: Parameters) -> Result | None:
+        if session.depth or (session.configuration is not None and session.configuration.chance is not None):
+            return None                                      # after setseed() a second run would draw other numbers
+        token = context.enter(cast("context.StatementContext", QueryAttempt(session, self.catalog)))
+        try:
+            return super().run(session, parameters)
+        finally:
+            context.leave(token)
+
+    def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
+        return None

@@ -140,7 +140,7 @@ class FastRead(FastStatement):
                     return None
                 result_rows = self.read(transaction.core, parameters, None)
                 if not self.used <= rows.fenced:
-                    rows.fence_all(self.used, writes=False)
+                    rows.fence_at(self.used, self.fences, writes=False)
                 if transaction.is_holding and not transaction.settle():
                     return None
         except FALLBACK_ERRORS:
@@ -284,7 +284,7 @@ class FastChange(FastStatement):
         count = None
         try:
             if not self.used <= rows.fenced:
-                rows.fence_all(self.used, writes=True)
+                rows.fence_at(self.used, self.fences, writes=True)
             count = apply(core, parameters, rows)
             if count is not None and core.settle():
                 count = None

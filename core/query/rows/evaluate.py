@@ -39,14 +39,16 @@ Row = Sequence[Value]
 Evaluator = Callable[[Row], Any]
 
 
-def compile_expression(expression: Expression, columns: Mapping[int, int], context: EvaluationContext) -> RowExpression:
+def compile_expression(expression: Expression, columns: Mapping[int, int], context: EvaluationContext, *,
+                       has_runs: bool = False) -> RowExpression:
     """A function that computes `expression` for a row. `columns`: the position of each column in the row, by id.
+    `has_runs`: `context.kept` is cleared after each statement, so now() and what follows from it can be kept there.
 
     Errors: StatementTooComplex beyond MAX_NESTING levels; FeatureNotSupported for a subquery without a hook. The
     function raises what the expression's functions raise, and CardinalityViolation for a scalar subquery of many rows.
     """
     try:
-        return _Compiler(columns, context).compile(expression, 0)
+        return _Compiler(columns, context, has_runs).compile(expression, 0)
     except RecursionError:           # the caller was deeply nested already
         raise StatementTooComplex from None
 
@@ -61,6 +63,10 @@ def _folded(expression: RowExpression) -> RowExpression:
 
 def _is_constant(expression: RowExpression) -> bool:
     return isinstance(expression, Constant)
+
+
+def _is_fixed(expression: RowExpression) -> bool:
+    return isinstance(expression, Constant | ParameterValue | ParameterResult)
 
 
 _COMPARISONS: dict[str, Callable[[Any, Any], bool]] = {
@@ -79,8 +85,8 @@ def comparison(name: str, left: Type, right: Type) -> Callable[[Any, Any], Any]:
 
 
 class _Compiler:
-    def __init__(self, columns: Mapping[int, int], context: EvaluationContext) -> None:
-        self.columns, self.context = columns, context
+    def __init__(self, columns: Mapping[int, int], context: EvaluationContext, has_runs: bool) -> None:
+        self.columns, self.context, self.has_runs = columns, context, has_runs
 
     def compile(self, expression: Expression, depth: int) -> RowExpression:
         if depth > MAX_NESTING:
@@ -136,14 +142,20 @@ class _Compiler:
                 {part.type.kind for part in call.arguments} == {result.kind}):
             left, right = arguments
             compiled = Arithmetic(call.name, overload.python, left, right, result.bits)
-        return self.computed_once(compiled, arguments) if overload.volatility is Volatility.IMMUTABLE else compiled
+        if overload.volatility is Volatility.IMMUTABLE:
+            return self.computed_once(compiled, arguments)
+        return self.once_per_run(compiled, arguments) if call.name in _OF_THE_TIME else compiled
 
     def computed_once(self, expression: RowExpression, arguments: Sequence[RowExpression]) -> RowExpression:
         """`expression`, which is immutable, computed now if its arguments are constant, or once per run if they depend
         on parameters alone."""
         if all(map(_is_constant, arguments)):
             return _folded(expression)
-        is_fixed = all(isinstance(argument, Constant | ParameterValue | ParameterResult) for argument in arguments)
+        return ParameterResult(self.context, expression) if all(map(_is_fixed, arguments)) else expression
+
+    def once_per_run(self, expression: RowExpression, arguments: Sequence[RowExpression]) -> RowExpression:
+        """The same for one that also depends on the transaction's time or the session's zone."""
+        is_fixed = self.has_runs and all(map(_is_fixed, arguments))
         return ParameterResult(self.context, expression) if is_fixed else expression
 
     def compare(self, call: Call, depth: int) -> RowExpression:
@@ -162,12 +174,15 @@ class _Compiler:
         return _folded(compiled) if all(map(_is_constant, arguments)) else compiled
 
     def cast(self, cast: Cast, depth: int) -> RowExpression:
-        from phantomdb.core.query.values.casts import caster     # it loads the code of every type
+        from phantomdb.core.query.values.casts import caster, keeps_values      # it loads the code of every type
         argument = self.compile(cast.argument, depth)
         function = caster(cast.argument.type, cast.type, cast.is_explicit)
+        if keeps_values(function):
+            return argument
         compiled = FunctionValue(function, [argument], True)
-        is_immutable = is_immutable_cast(cast.argument.type, cast.type)
-        return self.computed_once(compiled, [argument]) if is_immutable else compiled
+        if is_immutable_cast(cast.argument.type, cast.type):
+            return self.computed_once(compiled, [argument])
+        return self.once_per_run(compiled, [argument]) if cast.type.kind in _MOMENTS else compiled
 
     # ---- expressions that evaluate only the arguments they need
 
@@ -284,6 +299,8 @@ _SPECIAL: dict[str, Callable[[_Compiler, Call, int], RowExpression]] = {
 
 
 _MOMENTS = frozenset({Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ})
+_OF_THE_TIME = frozenset({"now", "transaction_timestamp", "current_timestamp", "current_date", "localtimestamp", "+",
+                          "-", "date_trunc"})
 
 
 def is_immutable_cast(source: Type, target: Type) -> bool:

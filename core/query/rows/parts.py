@@ -142,7 +142,7 @@ class Assembly:
     def expression(self, expression: plan.Expression) -> RowExpression:
         """The compiled expression. NotForRows: it reads a missing column, or cannot be computed for a row."""
         try:
-            return compile_expression(expression, self.slots, self.context)
+            return compile_expression(expression, self.slots, self.context, has_runs=True)
         except (KeyError, FeatureNotSupported):
             raise NotForRows from None
 

@@ -99,6 +99,11 @@ def _same(value: Any) -> Any:
     return value
 
 
+def keeps_values(function: Callable[[Any], Any]) -> bool:
+    """Whether a function from caster() returns every value as it is."""
+    return function is _same
+
+
 def _optional(convert: Caster) -> Caster:
     if convert is _same:
         return convert

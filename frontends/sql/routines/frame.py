@@ -91,10 +91,10 @@ class Frame:
 
     @classmethod
     def of(cls, sql: BaseSqlSession, width: int, values: Sequence[Any], types: Sequence[Type | None],
-           result: Type = VOID) -> Frame:
+           result: Type = VOID, attempt: Attempt | None = None) -> Frame:
         """A frame of `width` slots: FOUND, the given ones, and those to be declared."""
         rest = [None] * (width - 1 - len(values))
-        return cls(sql, [False, *values, *rest], [BOOL, *types, *rest], result)
+        return cls(sql, [False, *values, *rest], [BOOL, *types, *rest], result, attempt)
 
     def turn(self, more: int = 0) -> None:
         """Called before each iteration of a loop; `more` iterations are known to follow. StatementCancelled,

@@ -150,16 +150,18 @@ def _run(function: Function, program: Program, frame: Frame) -> None:
 
 # -------------------------------------------------------------------- functions and procedures
 
-def call(sql: BaseSqlSession, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None) -> Any:
-    """The value of a function; with `columns`, its rows. NoReturn, and the errors of its statements."""
-    rows = sql.session.rows
+def call(sql: BaseSqlSession, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None,
+         attempt: Attempt | None = None) -> Any:
+    """The value of a function; with `columns`, its rows. With an `attempt`, it does not see the session. NoReturn, and
+    the errors of its statements."""
+    rows = sql.session.rows if attempt is None else attempt
     assert rows is not None
     _, _, signature, program = sql.session.engine.shared(Programs).of(function, rows.catalog)
     result = signature.result
     if function.is_strict and any(argument is None for argument in arguments):
         values: list[Any] = [] if function.is_set else [None]
     else:
-        values = _results(sql, function, signature, program, arguments)
+        values = _results(sql, function, signature, program, arguments, attempt)
     if columns is None:
         return sql_value(values[0], result)
     if result.composite is None:
@@ -170,11 +172,11 @@ def call(sql: BaseSqlSession, function: Function, arguments: Sequence[Any], colu
     return [(None,) * count if value is None else value[:count] for value in values]
 
 
-def _results(sql: BaseSqlSession, function: Function, signature: Signature, program: Program, arguments: Sequence[Any]
-             ) -> list[Any]:
+def _results(sql: BaseSqlSession, function: Function, signature: Signature, program: Program, arguments: Sequence[Any],
+             attempt: Attempt | None) -> list[Any]:
     parameters = signature.parameters
-    frame = Frame.of(sql, program.width, [None if item.passed is None else held_value(arguments[item.passed], item.type)
-                                          for item in parameters], [item.type for item in parameters], signature.result)
+    values = [None if item.passed is None else held_value(arguments[item.passed], item.type) for item in parameters]
+    frame = Frame.of(sql, program.width, values, [item.type for item in parameters], signature.result, attempt)
     for slot, parameter in enumerate(parameters, 1):
         if parameter.domain is not None:
             frame.domains[slot] = parameter.domain

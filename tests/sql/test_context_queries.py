@@ -1,0 +1,72 @@
+"""Fast queries that depend on the time, a setting or a user's function (core/query/fast/queries.py)."""
+from __future__ import annotations
+
+import datetime
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from phantomdb import dbapi
+from phantomdb.core.query.session import Session
+
+FUNCTION = "CREATE OR REPLACE FUNCTION f(x integer) RETURNS integer LANGUAGE plpgsql AS $$ BEGIN {}; END $$"
+
+
+@pytest.fixture
+def connection(tmp_path: Path) -> Iterator[dbapi.Connection]:
+    made = dbapi.connect(tmp_path / "db", durability="none", autocommit=True)
+    made.execute("CREATE TABLE t (id integer PRIMARY KEY, at timestamp)")
+    yield made
+    made.close()
+
+
+def thrice(connection: dbapi.Connection, text: str, *values: object) -> list[Any]:
+    return [connection.execute(text, values).fetchall()[0][0] for _ in range(3)]
+
+
+@pytest.mark.parametrize("text", ["SELECT f(?)", "SELECT count(*) + 2 FROM t WHERE id = ? AND at < now()"])
+def test_they_need_no_session(connection: dbapi.Connection, monkeypatch: pytest.MonkeyPatch, text: str) -> None:
+    connection.execute(FUNCTION.format("IF x > 0 THEN x := x + 1; END IF; RETURN x"))
+    thrice(connection, text, 1)
+    monkeypatch.delattr(Session, "context")
+    assert thrice(connection, text, 1) == [2, 2, 2]
+
+
+def test_a_replaced_function_is_called(connection: dbapi.Connection) -> None:
+    for begin, number in (("SELECT", 1), ("SELECT", 2), ("BEGIN", 3)):
+        connection.execute(begin)
+        connection.execute(FUNCTION.format(f"RETURN x + {number}"))
+        assert thrice(connection, "SELECT f(?)", 10) == [10 + number] * 3
+    connection.rollback()
+    assert thrice(connection, "SELECT f(?)", 10) == [12] * 3
+
+
+def test_effects_happen_once(connection: dbapi.Connection) -> None:
+    connection.execute("CREATE SEQUENCE s")
+    connection.execute(FUNCTION.format("IF x = 1 THEN RETURN nextval('s'); ELSIF x = 2 THEN RAISE NOTICE 'two'; "
+                                       "ELSIF x = 3 THEN INSERT INTO t VALUES (currval('s')); END IF; RETURN 4 / x"))
+    assert thrice(connection, "SELECT f(?)", 4) == [1, 1, 1]
+    assert thrice(connection, "SELECT f(?)", 1) == [1, 2, 3]
+    assert thrice(connection, "SELECT f(?)", 2) == [2, 2, 2] and len(connection.notices) == 1
+    assert connection.execute("SELECT f(?)", (3,)).fetchall() == [(1,)]
+    assert connection.execute("SELECT id FROM t").fetchall() == [(3,)]
+    with pytest.raises(dbapi.DataError):
+        connection.execute("SELECT f(?)", (0,))
+
+
+def test_now_is_that_of_the_transaction_in_the_zone_of_the_session(connection: dbapi.Connection) -> None:
+    connection.execute("INSERT INTO t VALUES (1), (2)")
+    seen = []
+    for _ in range(3):
+        connection.execute("BEGIN")
+        now, = set(thrice(connection, "SELECT now()"))
+        for zone, hours in (("UTC", 0), ("Etc/GMT-9", 9)):
+            connection.execute(f"SET timezone = '{zone}'")
+            connection.execute("UPDATE t SET at = now() WHERE id > ?", (0,))
+            local = now.astimezone(datetime.timezone(datetime.timedelta(hours=hours))).replace(tzinfo=None)
+            assert thrice(connection, "SELECT count(*) FROM t WHERE at = now()::timestamp AND at = ?", local) == [2] * 3
+        connection.commit()
+        seen.append(now)
+    assert len(set(seen)) == 3
