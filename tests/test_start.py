@@ -39,7 +39,7 @@ STATEMENT = {
     "core.query": """
         builder cancellation context engine errors execution fast functions live plan planning query_executor result
         rows session session_routines session_services session_state values""",
-    "core.query.fast": "attempts parameters plans prepared queries statements",
+    "core.query.fast": "attempts control parameters plans prepared queries statements",
     "core.query.functions": "index registry",
     "core.query.planning": "facts optimizer rewrite",
     "core.query.rows": "common evaluate executor parts",

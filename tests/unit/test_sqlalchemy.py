@@ -102,6 +102,8 @@ def test_a_database_in_memory_is_shared_by_the_connections_of_an_engine(tmp_path
             assert [each.scalar(sa.text("SELECT count(*) FROM item")) for each in (one, two)] == [1, 1]
             assert one.get_isolation_level() == "REPEATABLE READ"
         engine.dispose()
+        assert not sa.inspect(engine).has_table("item")
+        engine.dispose()
     assert not list(tmp_path.iterdir())
 
 
