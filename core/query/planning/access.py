@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from phantomdb.core._ext.dataclass import dataclass, field, replace
 from phantomdb.core.catalog.objects import ColumnStatistics, Index, IndexColumn, IndexState, Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.planning.access_terms import Choice, Term, implied, terms
@@ -65,6 +65,7 @@ class Access:
     order: tuple[KeyOrder, ...] = ()                             # of the rows
     is_not_null: bool = False                                    # entries with NULL in the next part are skipped
     is_null: bool = False                                        # ... entries without NULL there are skipped
+    moves_nulls: bool = False                                    # ... those with NULL there are read at the other end
 
     @property
     def is_everything(self) -> bool:
@@ -84,6 +85,14 @@ class Access:
         """Whether `order` holds only as long as no document has an array in the index's one field."""
         return self.index is not None and self.index.is_multi_key and not self.equal and (
             len(self.index.columns) == 1 and bool(self.index.columns[0].path))
+
+    def with_moved_nulls(self) -> Access | None:
+        """The same rows in two ranges, so that the NULLs of the first column of `order` are at its other end. None:
+        that column has none."""
+        if not self.order or self.is_null or self.order[0][2] is None:
+            return None
+        column, is_descending, nulls_first = self.order[0]
+        return replace(self, order=((column, is_descending, not nulls_first), *self.order[1:]), moves_nulls=True)
 
     @property
     def choices(self) -> list[Choice]:
@@ -109,6 +118,7 @@ class Access:
         parts += ["high bound"] if self.high else []
         parts += ["not null"] if self.is_not_null else []
         parts += ["null"] if self.is_null else []
+        parts += ["nulls apart"] if self.moves_nulls else []
         return f"index {name} of {table.name}: {', '.join(parts) or 'all'}"
 
 

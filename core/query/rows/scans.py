@@ -148,6 +148,8 @@ class _Scan:
             elif not wanted.order:
                 self.row_count = wanted.row_count
         accesses = candidates(self.table, node, conditions, self.figures, is_ordered=bool(self.wanted))
+        accesses += [moved for access in accesses if self._direction(access) is None and (
+            moved := access.with_moved_nulls()) is not None and self._direction(moved) is not None]
         self.access = accesses[0] if len(accesses) == 1 else min(accesses, key=self._cost)
         if self.access.may_have_arrays and (not self.wanted or self._direction(self.access) is None):
             self.access.order = ()
@@ -252,7 +254,7 @@ class _Scan:
         subplans = self.preparer.subplans(self.conditions)
         cost += sum([subplan.cost for subplan in subplans]) * max(1.0, rows)
         skips = access.is_once and self.layout.expiry is None and not (
-            access.rest or access.choices or access.is_unique)
+            access.rest or access.choices or access.is_unique or access.moves_nulls)
         return PhysicalNode(f"Scan on {self.table.name}", self._make, self.columns, rows, cost, subplans,
                             lambda: self._details(more), self._known_order(access, direction or False),
                             self._fixed_columns(access), skips=skips)
@@ -344,8 +346,10 @@ class _Scan:
             marked: tuple[Any, ...] = ()
             if index is not None and access.may_have_arrays and access.order:
                 marked = index.array_mark, index.index.columns[0].path
-            operator = RangeRead(reader, keys.prefix, keys.codec, codec, equal, low, high, _bounds(access), tests,
-                                 base, bool(self._direction(access)), self._first_rows(access), *marked)
+            is_reverse = bool(self._direction(access))
+            reads = [RangeRead(reader, keys.prefix, keys.codec, codec, equal, low, high, bounds, tests, base,
+                               is_reverse, self._first_rows(access), *marked) for bounds in _ranges(access, is_reverse)]
+            operator = reads[0] if len(reads) == 1 else AppendRows(reads, [(), ()], ())
         for loop in loops:
             operator = NestedLoop(loop, operator, INNER, (), ())
         return operator
@@ -378,6 +382,13 @@ def _key_value(assembly: Assembly, value: plan.Expression, is_padded: bool, loop
 
 def _without_blanks(text: str) -> str:
     return text.rstrip(" ")
+
+
+def _ranges(access: Access, is_reverse: bool) -> list[tuple[bool, bool] | tuple[()] | None]:
+    """The bounds of each range, in the order of reading."""
+    if not access.moves_nulls:
+        return [_bounds(access)]
+    return [(), (True, True)] if access.order[0][2] != is_reverse else [(True, True), ()]
 
 
 def _bounds(access: Access) -> tuple[bool, bool] | tuple[()] | None:
