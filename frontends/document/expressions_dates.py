@@ -396,9 +396,8 @@ def date_trunc(arguments: dict[str, Any]) -> Any:
             days = size * (7 if unit == "week" else 1)
             start = reference + datetime.timedelta((clock - reference).days // days * days)
         else:
-            span = _SPANS[unit] * size
-            offset = there.utcoffset() or datetime.timedelta()
-            start = _EPOCH + (clock - _EPOCH) // _MILLISECOND // span * span * _MILLISECOND
-            return start - offset
+            span = _SPANS[unit] * size * _MILLISECOND       # time that has passed, whatever the clocks did meanwhile
+            origin = universal(_EPOCH.replace(tzinfo=there.tzinfo))
+            return origin + (universal(there) - origin) // span * span
         return universal(start.replace(tzinfo=there.tzinfo))
     return _guarded(name, truncate)

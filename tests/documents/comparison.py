@@ -98,9 +98,9 @@ def _aggregate(draw: Calls, _seed: int) -> tuple[Any, Call]:
 
 
 def _fields(pipeline: Any, value: Any) -> Any:
-    """Sorts the fields if several stages have changed them: MongoDB may put one back where an earlier stage had it."""
-    is_open = isinstance(pipeline, list) and len(re.findall(r"\$(set|project|unset|unwind|fill)'", repr(pipeline))) > 1
-    return _sorted_fields(value) if is_open else value
+    """Sorts the fields if several steps have changed them: MongoDB may put one back where an earlier step had it."""
+    steps = re.findall(r"\$(set|setField|project|unset|unwind|fill)'", repr(pipeline))
+    return _sorted_fields(value) if isinstance(pipeline, list) and len(steps) > 1 else value
 
 
 def _sorted_fields(value: Any) -> Any:

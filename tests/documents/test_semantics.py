@@ -23,6 +23,8 @@ def doubled(expression: Any, first: Any, times: int) -> dict[str, Any]:
     ({"$sum": [1e100, 1.0, -1e100]}, 1.0), ({"$slice": [[1, 2], 1, "$no"]}, None), ({"$add": [None, "a"]}, None),
     ({"$substrBytes": ["abc", 1, 2.5]}, "bc"), ({"$dateToString": {"date": DAY, "timezone": "$no"}}, None),
     ({"$dateFromString": {"dateString": "2020-01-01", "format": None}}, None),
+    ({"$dateTrunc": {"date": datetime.datetime(2020, 4, 30), "unit": "hour", "binSize": 2,
+                     "timezone": "America/New_York"}}, datetime.datetime(2020, 4, 29, 23)),
     ({"$sortArray": {"input": [{"a": [1]}, {"a": 2}], "sortBy": {"a": 1}}}, [{"a": 2}, {"a": [1]}])])
 def test_expressions(client: Any, expression: Any, expected: Any) -> None:
     client.shop.item.insert_one({"nested": [{"n": 1}, [{"n": 2}]]})

@@ -94,7 +94,8 @@ def get_more(context: Context, command: Command) -> dict[str, Any]:
     command.take("collection")
     count = command.take("batchSize")
     command.done()
-    return context.cursors.more(int(command.value), context.session.user, count, command.max_time_ms)
+    return context.cursors.more(int(command.value), context.session.user, count, command.max_time_ms,
+                                context.session.within)
 
 
 def kill_cursors(context: Context, command: Command) -> dict[str, Any]:
