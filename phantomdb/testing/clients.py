@@ -102,6 +102,11 @@ class Clients:
     def check(self) -> None:
         """Nothing acknowledged is lost, and each register is linearizable."""
         calls: dict[int, list[Call]] = {}
+        # The search can take for ever after a long outage, when dozens of writes overlap. So it first tries each write
+        # at the moment when it was applied; those of one turn lie a hair apart.
+        pinned: dict[int, list[Call]] = {}
+        moments = {name: applied - back * 1e-11
+                   for back, (name, (applied, _)) in enumerate(reversed(self.group.effects.items()))}
         for (client, number), record in self.records.items():
             operation, end, result = record.operation, record.end, record.result
             if operation.kind != "read":
@@ -114,8 +119,11 @@ class Clients:
                     raise Violation(f"client {client} was told {result} of operation {number}, and it was {effect[1]}")
                 end, result = end or effect[0], effect[1]    # if unanswered, it ended when it was first applied
             if end:
-                calls.setdefault(operation.key, []).append(
-                    Call(record.start, end, operation.kind, operation.value, operation.expected, result))
+                call = Call(record.start, end, operation.kind, operation.value, operation.expected, result)
+                calls.setdefault(operation.key, []).append(call)
+                if call.start <= (moment := moments.get((client, number), -1.0)) <= call.end:
+                    call = call._replace(start=moment, end=moment)
+                pinned.setdefault(operation.key, []).append(call)
         for key, history in calls.items():
-            if not is_linearizable(history):
+            if not is_linearizable(pinned[key]) and not is_linearizable(history):
                 raise Violation(f"register {key} is not linearizable")
