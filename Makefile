@@ -24,6 +24,11 @@ DURATIONS := --durations=10 --durations-min=0.5
 # Tests for both ends of the ranges in pyproject.toml: they reach each package that the product needs.
 RANGE_TESTS := $(patsubst %,tests/unit/test_%.py,arrow cli document functions_basic graphql_* import_export \
   server server_graphql sql_queries table vector)
+# Tests that CI runs a second time, with all fast paths off: each language, through each way in.
+SHORTCUT_TESTS := tests/sql/test_control.py tests/sql/test_routine_sessions.py tests/tables/test_changes.py \
+  tests/documents/test_semantics.py tests/documents/test_longs.py tests/client/test_values_alike.py \
+  $(patsubst %,tests/unit/test_%.py,clients_parity dbapi document graphql_mutations graphql_queries mongo sql_changes \
+  sql_collections triggers)
 RANGE_TOOLS := httpx hypothesis pytest pytest-xdist
 # Tests go to all processors, but for those with threads of their own. `lint` has run its own two.
 PARALLEL := -n logical --dist worksteal --ignore=tests/concurrency --ignore=tests/test_tidy.py \
@@ -36,7 +41,7 @@ unexport PYTHONPATH PYTHONHOME PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 .PHONY: help build extensions build-tested demo serve cluster test test-fast test-long test-long-sample test-debug \
-        test-address test-lowest test-newest lint bench debug lock upgrade clean distclean
+        test-shortcuts test-address test-lowest test-newest lint bench debug lock upgrade clean distclean
 
 help:
 	@sed -n '3,13s/^# *//p' Makefile
@@ -101,7 +106,12 @@ test-fast: build-tested
 
 test: lint test-fast
 
-test-long: lint test-debug test-address test-newest
+test-shortcuts: export HYPOTHESIS_PROFILE ?= ci
+test-shortcuts: build-tested
+	@echo "== tests, a sample without fast paths"
+	@PHANTOMDB_SHORTCUTS=off $(BIN)/pytest -q $(PARALLEL) $(SHORTCUT_TESTS)
+
+test-long: lint test-shortcuts test-debug test-address test-newest
 	@if $(BIN)/python -c 'import sys; sys.exit(sys.version_info >= (3, 13))'; then $(MAKE) test-lowest; fi
 	@echo "== tests, all: threads"
 	@$(BIN)/pytest -q $(DURATIONS) -m "long or not long" tests/concurrency

@@ -212,6 +212,7 @@ class Database(Resource):
         result = self.store.stats()
         upkeep = self._instance.parts().get("upkeep")
         result.update(NO_UPKEEP if upkeep is None else upkeep.figures())
+        result.update(shortcuts=self._instance.shortcuts.are_on, slow_paths=dict(self._instance.shortcuts.counts))
         return result
 
     def sync(self) -> None:

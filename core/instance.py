@@ -23,6 +23,7 @@ from phantomdb.core.errors import DatabaseClosed, InvalidArgument, StorageError,
 from phantomdb.core.storage.file_names import CURRENT
 from phantomdb.core.options import Options
 from phantomdb.core.roles import Role
+from phantomdb.core.shortcuts import Shortcuts
 from phantomdb.core.standard_files import hold_standard_files
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
@@ -42,7 +43,7 @@ class Instance:
     in reference cycles, and would keep the database open until the garbage collector runs."""
 
     def __init__(self, path: str | os.PathLike[str], options: Options) -> None:
-        self._requested_options = options
+        self._requested_options, self.shortcuts = options, Shortcuts()
         if str(path).startswith(MEMORY) and options.file_system is None:
             from phantomdb.core.storage.memory_disk import MemoryFileSystem
             path, options = f"/{path}", replace(options, file_system=MemoryFileSystem(can_crash=False))
@@ -78,7 +79,7 @@ class Instance:
             if self._queries is None:
                 self.store.check_usable()
                 from phantomdb.core.query.engine import QueryEngine
-                self._queries = QueryEngine(self.store, self.session)
+                self._queries = QueryEngine(self.store, self.shortcuts, self.session)
             return self._queries
 
     def session(self, name: str = "main", user: str = "phantomdb", role: Role = Role.ADMIN) -> Session:

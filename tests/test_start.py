@@ -15,8 +15,8 @@ import pytest
 OPENING = {
     "": "core",
     "core": """
-        _ext catalog database declarations errors instance instead machine options resource roles standard_files
-        stopping storage transactions""",
+        _ext catalog database declarations errors instance instead machine options resource roles shortcuts
+        standard_files stopping storage transactions""",
     "core._ext": "dataclass storage",
     "core._ext.storage": """
         block bridge cache census claims compaction compression constants control engine files folders frames gaps guard

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.vector.column_cache import ColumnCache
     from phantomdb.core.query.vector.executor import VectorExecutor
     from phantomdb.core.query.workspace import Workspace
+    from phantomdb.core.shortcuts import Shortcuts
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.tables.fields import FieldsCache
     from phantomdb.core.tables.live import ChangeHub
@@ -53,10 +54,11 @@ class _Part(Generic[T]):
 class QueryEngine:
     """Created on first use; all threads may share it."""
 
-    def __init__(self, store: LocalStore, open_session: Callable[[str], CallingSession] | None = None) -> None:
+    def __init__(self, store: LocalStore, shortcuts: Shortcuts,
+                 open_session: Callable[[str], CallingSession] | None = None) -> None:
         """`open_session`: a method of the database, which the engine does not keep open."""
         self._open_session = None if open_session is None else WeakMethod(open_session)
-        self.store, self.transaction_bytes = store, store.transaction_bytes
+        self.store, self.shortcuts, self.transaction_bytes = store, shortcuts, store.transaction_bytes
         self.tables = TableStore(store)
         self.parts_lock = threading.RLock()
         self._mutex = threading.Lock()

@@ -167,8 +167,9 @@ class Cursor:
 
     def _run(self) -> Iterator[Document]:
         projection, skipped, sort = self._projection, self._skip, self._sort or ()
-        filter_ = self._filter
-        with self.collection._runner.read(self._session, self._max_time_ms) as documents:
+        filter_, runner = self._filter, self.collection._runner
+        runner.missed(runner.session(self._session), "document_filter")
+        with runner.read(self._session, self._max_time_ms) as documents:
             if documents is None:
                 return
             if projection is not None and documents.check is not None:

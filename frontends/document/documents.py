@@ -423,7 +423,7 @@ class PlainDocuments(Documents):
 def documents_of(session: Session, rows: RowTransaction, table: Table) -> Documents:
     """The documents of a table, to read them."""
     documents = document_table(session.engine, table)
-    if documents.plain is None:
+    if documents.plain is None or not session.engine.shortcuts.are_on:
         return RowDocuments(rows, session.engine, documents)
     return PlainDocuments(rows.transaction.core, session.engine, documents, rows)
 

@@ -97,6 +97,7 @@ class GraphqlSession:
         self.session = session
         self.limits = Limits()
         self._cache = session.engine.shared(GraphqlCache, session.engine)
+        self._lifts = session.engine.shortcuts.are_on
 
     @property
     def schema(self) -> Schema:
@@ -147,7 +148,7 @@ class GraphqlSession:
                 variables = cast("Mapping[str, Any]", own_values(variables)) if variables else variables
                 cached = self._cache.of(self.session, self.limits, is_new=is_new)
                 document = self._cache.text_of(text, extensions, self.limits)
-                lifted = _lift(cached, document, variables or {}, operation_name)
+                lifted = _lift(cached, document, variables or {}, operation_name) if self._lifts else None
                 if lifted is not None and (may_change or not lifted[0].is_mutation):
                     return _with_locations(self._run(cached, *lifted), document)
                 operation = select_operation(cached.operations(document), operation_name)
@@ -254,18 +255,26 @@ class GraphqlSession:
         """The value of a query with a single field that the row executor runs without a Transaction; None: run it in
         general."""
         session, fields = self.session, request.compiled.fields
-        if session.rows is not None or len(fields) != 1 or session.statement_timeout_s is not None or (
-                session.only_executor is not None or self.limits.timeout_s is not None or fields[0].query is None
-                or session.executor.profiles is not None):
-            return None
-        prepared = session.executor.prepared.of(fields[0].query, cached.schema.catalog)
-        try:
-            rows = prepared.rows(None, request.parameters, version=cached.version_row)
-        except PhantomError:                                 # the general path reports it
-            return None
-        if rows is STALE:
-            raise StalePlan
-        return None if rows is None else [fields[0].value(rows)]
+        shortcuts = session.engine.shortcuts
+        if session.rows is not None:
+            shortcuts.missed("graphql_transaction")
+        elif len(fields) != 1 or fields[0].query is None:
+            shortcuts.missed("graphql_fields")
+        elif not shortcuts.are_on or session.statement_timeout_s is not None or self.limits.timeout_s is not None or (
+                session.only_executor is not None or session.executor.profiles is not None):
+            shortcuts.missed("graphql_setting")
+        else:
+            prepared = session.executor.prepared.of(fields[0].query, cached.schema.catalog)
+            try:
+                rows = prepared.rows(None, request.parameters, version=cached.version_row)
+            except PhantomError:                             # the general path reports it
+                rows = None
+            if rows is STALE:
+                raise StalePlan
+            if rows is not None:
+                return [fields[0].value(rows)]
+            shortcuts.missed("graphql_gave_up")
+        return None
 
     def _in_transaction(self, call: Callable[[], T]) -> T:
         """Calls a function that runs statements of its own."""

@@ -22,17 +22,16 @@ from phantomdb.core.query.errors import (
 from phantomdb.core.query.fast.plans import prepare
 from phantomdb.core.query.result import Result, RowStream
 from phantomdb.core.query.session import StalePlan
-from phantomdb.core.query.values.parameters import is_wide
 from phantomdb.core.values import Type
-from phantomdb.frontends.sql import parse
+from phantomdb.frontends.sql import fast_paths, parse
 from phantomdb.frontends.sql.binders import BaseQueryBinder
 from phantomdb.frontends.sql.collections import CollectionFields
 from phantomdb.frontends.sql.names import Names, require_populated
 from phantomdb.frontends.sql.parameters import (
-    PLAIN, Parameters, are_among, equal_parameters, parameter_types, parameter_values, passed_types,
+    Parameters, equal_parameters, parameter_types, parameter_values, passed_types,
 )
 from phantomdb.frontends.sql.parse import CHANGES
-from phantomdb.frontends.sql.plan_cache import CACHED_TEXTS, BoundStatement, FastStatements, PlanCache
+from phantomdb.frontends.sql.plan_cache import BoundStatement, FastStatements, PlanCache
 from phantomdb.frontends.sql.queries import QueryBinder
 from phantomdb.frontends.sql.scope import Variables
 from phantomdb.frontends.sql.settings import SessionConfiguration
@@ -41,6 +40,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Function
     from phantomdb.core.query.session import Session
+    from phantomdb.core.shortcuts import Reason
 
 T = TypeVar("T")
 
@@ -61,9 +61,9 @@ class BaseSqlSession(ABC):
         session.configuration = self.configuration = SessionConfiguration(session)
         self.prepared: dict[str, PreparedStatement] = {}
         self.notices = session.notices                       # of the last execute()
-        self._plans = session.engine.shared(PlanCache)
+        self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
         self._scope: Any = None                              # of the session when _fast was chosen
-        self._fast: FastStatements = Bounded(CACHED_TEXTS)
+        self._fast: FastStatements = Bounded(0)
 
     # ---------------------------------------------------------------- running
 
@@ -95,6 +95,7 @@ class BaseSqlSession(ABC):
             statement = statements[0]
         if statement.kind == "SelectStmt" and not statement.is_select_into:
             def work(bound: BoundStatement) -> T:
+                self.session.engine.shortcuts.missed("sql_streamed")
                 values = parameter_values(bound.keys, parameters)
                 if isinstance(bound.statement, plan.Query) and bound.statement.locks is None:
                     return self.session.stream(bound.statement, values, use, bound.version)
@@ -105,16 +106,20 @@ class BaseSqlSession(ABC):
         return use(_with_rows(self.run(statement, parameters)))
 
     def _learn(self, key: tuple[Any, ...] | None, bound: BoundStatement, parameters: Parameters) -> None:
-        """Keeps the fast statement for the next run, if there is one."""
-        fast = bound.fast
-        if fast is None or key is None or bound.keys != tuple(range(len(bound.keys))) or not (
-                fast.is_exact or (are_among(PLAIN, key[1:]) and not any(map(is_wide, parameters)))):
+        """Called on the general path: counts why it is taken, and keeps the fast statement for the next run."""
+        fast, missed = bound.fast, self.session.engine.shortcuts.missed
+        if (obstacle := fast_paths.obstacle_to_run(self.session, bound, key, parameters)) is not None:
+            missed(obstacle)
             return
+        assert fast is not None and key is not None
         other = self._fast.get(key[0])
         # the first one of a text is found by the text alone, further ones by the classes of the parameters, too
         is_first = other is None or other is fast or not other.is_for(fast.catalog)
         known_by = key[0] if fast.is_exact and is_first else key
-        if self._fast.get(known_by) is not fast:
+        if self._fast.get(known_by) is fast:
+            missed(fast_paths.why_given_up(self.session, fast))
+        else:
+            missed("sql_first_run")
             self._fast.put(known_by, fast)
 
     # ---------------------------------------------------------------- binding
@@ -214,11 +219,19 @@ class BaseSqlSession(ABC):
         bound = plan.Steps(tuple(queries.steps), tree) if queries.steps else tree
         catalog, fields, used = queries.names.catalog, queries.names.fields, tuple(sorted(queries.names.used))
         require_populated(catalog, used)
-        # a fast statement would not notice new fields of a collection, or that other parameters are equal
-        is_plain = not (fields.versions and fields.are_decisive) and not queries.builder.same_parameters
-        fast = None if not is_plain else prepare(bound, self.session.executor.prepared, catalog, tag, used,
-                                                 is_typed=queries.variables is not None)
-        return BoundStatement(bound, keys, tag, used, fast, catalog.version, fields.versions)
+        fast = None
+        obstacle: Reason | None
+        if not self.session.engine.shortcuts.are_on:
+            obstacle = "switched_off"
+        elif fields.versions and fields.are_decisive:        # a fast statement would not notice new fields
+            obstacle = "sql_collection_fields"
+        elif queries.builder.same_parameters:                # or that other parameters are equal
+            obstacle = "sql_parameter_types"
+        else:
+            fast = prepare(bound, self.session.executor.prepared, catalog, tag, used,
+                           is_typed=queries.variables is not None)
+            obstacle = fast_paths.obstacle_in(bound) if fast is None else None
+        return BoundStatement(bound, keys, tag, used, fast, obstacle, catalog.version, fields.versions)
 
     def names_then(self, past: Mapping[int, Catalog], fields: CollectionFields) -> dict[int, Names]:
         return {location: Names(then, self.session.name, self.session.search_path, fields)

@@ -6,6 +6,7 @@
       Output: id, name
       ->  Scan on t  (estimated rows=1)
             Access: index t_pkey of t: 1 equal
+    Fast Path: read
     Executor: rows
 
 EXPLAIN shows what runs: the row executor's own tree, or the optimized plan that DuckDB gets. ANALYZE runs the statement
@@ -24,6 +25,7 @@ from phantomdb.core.query.errors import FeatureNotSupported, InvalidParameterVal
 from phantomdb.core.query.query_executor import Profile
 from phantomdb.core.query.result import Result, result_of
 from phantomdb.core.values import JSON, TEXT
+from phantomdb.frontends.sql import fast_paths
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.explain_plans import ExplainedNode, Operators, Tree, of_rows
 from phantomdb.frontends.sql.parameters import Parameters, parameter_values
@@ -59,7 +61,8 @@ def _explained(sql: BaseSqlSession, bound: BoundStatement, parameters: Any, opti
         measured = {"Planning Time": round(planning_ms, 3), **measured}
     with context.use(context.StatementContext(catalog=sql.session.catalog)):     # for the names of users' functions
         root, is_for_rows = _statement(sql, bound.statement, "verbose" in options, profiles)
-    figures: dict[str, Any] = {"Executor": _EXECUTORS[is_for_rows], **measured}
+    figures: dict[str, Any] = {"Fast Path": fast_paths.described(sql.session, bound, parameters, is_for_rows),
+                               "Executor": _EXECUTORS[is_for_rows], **measured}
     if options["format"] == "json":
         return result_of(["QUERY PLAN"], [JSON], [([{"Plan": _as_json(root), **figures}],)], "EXPLAIN")
     lines = [*_lines(root, 0), *(f"{name}: {_figure(name, value)}" for name, value in figures.items())]

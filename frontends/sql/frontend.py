@@ -87,7 +87,7 @@ class SqlSession(BaseSqlSession):
         """Runs a statement with constants in its text by the plan of the statements that differ only in their
         constants. None: there is no such plan yet, or there can be none."""
         lifted = _lifted(text)
-        if lifted is None:
+        if lifted is None or not self.session.engine.shortcuts.are_on:
             return None
         shape, constants, rows = lifted
         if rows is not None:

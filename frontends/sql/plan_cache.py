@@ -16,6 +16,7 @@ from phantomdb.frontends.sql.lifting import Template
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
+    from phantomdb.core.shortcuts import Reason
 
 CACHED_TEXTS = 1000
 CACHED_PATHS = 100
@@ -34,28 +35,31 @@ class BoundStatement:
     tag: str
     used: tuple[int, ...]                # ids of the relations it names, views among them
     fast: FastStatement | None           # the fast path, if it has one
+    obstacle: Reason | None              # why it has none
     version: int                         # of the catalog it was bound with
     fields: Mapping[int, int]            # versions of the known fields of collections that it was bound with
 
 
 class PlanCache:
-    """The plans of one database, which all sessions share."""
+    """The plans of one database, which all sessions share. Without shortcuts it has no room for fast statements and
+    templates, so none is ever found."""
 
-    def __init__(self) -> None:
+    def __init__(self, has_shortcuts: bool) -> None:
+        self._room = CACHED_TEXTS if has_shortcuts else 0
         self._texts: Bounded[str, list[parse.Statement]] = Bounded(CACHED_TEXTS)
         self._fast: Bounded[Any, FastStatements] = Bounded(CACHED_PATHS)
         # None: the statement has a plan for each way in which its parameters are equal
         self.bound: Bounded[Any, BoundStatement | None] = Bounded(CACHED_TEXTS)
-        self.templates: Bounded[str, Template | None] = Bounded(CACHED_TEXTS)          # by shape; None: seen once
+        self.templates: Bounded[str, Template | None] = Bounded(self._room)            # by shape; None: seen once
 
     def fast(self, session: Session) -> FastStatements:
         """The fast statements that this session shares with those that look up names in the same schemas. A session
         with temporary tables has its own."""
         if TEMPORARY_SCHEMA in session.search_path:
-            return Bounded(CACHED_TEXTS)
+            return Bounded(self._room)
         key = session.name, session.scope
         statements = self._fast.get(key)
-        return self._fast.put(key, Bounded(CACHED_TEXTS)) if statements is None else statements
+        return self._fast.put(key, Bounded(self._room)) if statements is None else statements
 
     def statements(self, text: str, parameters: object = ()) -> list[parse.Statement]:
         if "[" in text and isinstance(parameters, Mapping):

@@ -66,7 +66,12 @@ class _Figures:
             yield GaugeMetricFamily(f"phantomdb_{name}", meaning, value)
 
     def _store(self) -> Iterable[Metric]:
-        for name, figure in self._service.database.stats().items():
+        stats = self._service.database.stats()
+        slow = CounterMetricFamily("phantomdb_slow_paths", "Calls that have missed a fast path", labels=["reason"])
+        for reason, count in stats["slow_paths"].items():
+            slow.add_metric([reason], count)
+        yield slow
+        for name, figure in stats.items():
             if not isinstance(figure, int | float):
                 continue
             if name in _COUNTERS:

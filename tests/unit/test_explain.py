@@ -36,11 +36,11 @@ def test_a_point_read(database: phantomdb.Database) -> None:
 def test_a_query_over_everything(database: phantomdb.Database) -> None:
     shown = lines(database, "EXPLAIN SELECT b, count(*) FROM t GROUP BY b ORDER BY 2 DESC LIMIT 3")
     assert [line.replace("->", "").split()[0] for line in shown if "->" in line or not line.startswith(" ")] == [
-        "Limit", "Sort", "Project", "Aggregate", "Scan", "Executor:"]
-    assert shown[-1] == "Executor: rows" and "Access: scan of t" in shown[-2]         # of ten rows
+        "Limit", "Sort", "Project", "Aggregate", "Scan", "Fast", "Executor:"]
+    assert shown[-1] == "Executor: rows" and "Access: scan of t" in shown[-3]         # of ten rows
     database.sql("SET phantomdb.executor = 'vector'")
     shown = lines(database, "EXPLAIN SELECT b, count(*) FROM t GROUP BY b")
-    assert shown[-1].startswith("Executor: vector") and "Access: columns of t" in shown[-2]
+    assert shown[-1].startswith("Executor: vector") and "Access: columns of t" in shown[-3]
     database.sql("SET phantomdb.executor = 'auto'")
     assert lines(database, "EXPLAIN SELECT a FROM t INTERSECT SELECT 1")[-1] == "Executor: rows"
 

@@ -276,7 +276,7 @@ def both() -> Iterator[Both]:
             for sql in sessions:
                 sql.session.rollback()
                 sql.session.run(cleared)
-                sql._plans, sql._path = PlanCache(), None
+                sql._plans, sql._path = PlanCache(True), None
             return sessions
 
         yield renewed

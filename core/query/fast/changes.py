@@ -86,6 +86,11 @@ class SessionChange(FastStatement):
         self.fits = fits
         self._passed = self._to_pass = 1                     # the first run binds the statements of the triggers
 
+    @property
+    def needs_session(self) -> bool:
+        """Whether it is known before a run."""
+        return self._fast is None
+
     def add_relations(self, relations: Iterable[int]) -> None:
         super().add_relations(relations)
         if self._fast is not None:
@@ -105,6 +110,7 @@ class SessionChange(FastStatement):
         if session.is_failed or (values := self._fits(parameters)) is None:
             return None
         assert isinstance(session, Session)
+        session.engine.shortcuts.missed("sql_change_in_session")
 
         def work(rows: RowTransaction) -> Result:
             if rows.catalog is not self.catalog and not self.is_for(rows.catalog):

@@ -48,6 +48,11 @@ class PreparedQuery:
         self._is_planned = False
         self._passed = self._to_pass = 0
 
+    @property
+    def is_for_vector(self) -> bool:
+        """Whether the estimates have chosen the vector executor."""
+        return self._is_planned and self._plan is None
+
     def row_plan(self, core: TransactionCore | None = None, *, is_forced: bool = False, is_own: bool = False
                  ) -> RowPlan | None:
         """The plan for the row executor; None: the vector executor is better, or with `is_forced`, the only one that
@@ -79,6 +84,7 @@ class PreparedQuery:
         try:
             result = row_plan.run(core, parameters, rows=rows, version=version, check=check)
         except TooManyRows:
+            self._engine.shortcuts.missed("row_executor_gave_up")
             self._to_pass = self._passed = min(2 * self._passed + 1, MOST_PASSED)
             return None
         self._passed = 0

@@ -38,6 +38,7 @@ from phantomdb.server.node.streams import Stream, opened
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
+    from phantomdb.core.shortcuts import Reason
     from phantomdb.protocol._ext.quick_answers import QuickAnswers
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
@@ -59,6 +60,9 @@ _KINDS = (dict.fromkeys(("hello", "cluster", "outcome", "commit", "rollback", "r
                         Kind.CONTROL)
           | dict.fromkeys(("load", "copy", "script", "import", "export", "database", "uploaded"), Kind.TRANSFER))
 _STATEMENT = Kind.STATEMENT
+# The calls that the quick path (quick.py) knows, and what is counted when one comes here.
+_MISSED: dict[str, Reason] = {"sql": "server_text", "run": "server_statement"}
+_MISSED.update(dict.fromkeys(("documents", "kv", "begin", "commit", "rollback", "mark"), "server_call"))
 # Methods of the database, and the role that each needs.
 _DATABASE = {"stats": Role.READER, "sync": Role.WRITER, "flush": Role.ADMIN, "compact": Role.ADMIN,
              "verify": Role.ADMIN, "checkpoint": Role.ADMIN}
@@ -117,7 +121,9 @@ class Calls(SessionCalls):
 
     def _run(self, name: str, arguments: list[Any], number: Any, generation: int) -> Wire:
         if name not in ("hello", "cluster"):
-            _ = self.session
+            shortcuts = self.session.engine.shortcuts
+            if name in _MISSED:
+                shortcuts.missed(_MISSED[name])
         self.generation_checked = generation
         for session in (self._session, self._inner):
             if session is not None:

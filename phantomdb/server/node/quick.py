@@ -59,7 +59,7 @@ class QuickCalls:
         if not answers.is_inside:
             calls.client.set_in_transaction(False)
         transaction = calls.transaction or (session.rows and session.rows.transaction)
-        answers.is_ready = session.only_executor is None and (
+        answers.is_ready = session.engine.shortcuts.are_on and session.only_executor is None and (
             inner is None or (inner.scope == session.scope and inner.only_executor is None)) and not (
             transaction and transaction.is_holding)          # its statements may wait for locks
 

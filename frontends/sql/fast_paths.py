@@ -1,0 +1,70 @@
+"""Which fast statement (core/query/fast) runs a statement, or why none does: for EXPLAIN and for stats()."""
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+from phantomdb.core.query import plan
+from phantomdb.core.query.fast.queries import FastQuery
+from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
+from phantomdb.core.query.planning.facts import CONTEXT, ELSEWHERE, ROUTINE, VOLATILE, facts
+from phantomdb.core.query.values.parameters import is_wide
+from phantomdb.frontends.sql.parameters import PLAIN, Parameters, are_among, fast_key
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.session import Session
+    from phantomdb.core.shortcuts import Reason
+    from phantomdb.frontends.sql.plan_cache import BoundStatement
+
+
+def obstacle_in(statement: plan.Statement) -> Reason:
+    """Why a plan has got no fast statement."""
+    if isinstance(statement, plan.Steps):
+        return "sql_steps"
+    if isinstance(statement, plan.Query):
+        if statement.locks is not None:
+            return "sql_row_locks"
+        if facts(statement.plan).traits & (CONTEXT | ELSEWHERE | ROUTINE | VOLATILE):
+            return "sql_context"
+    return "sql_parameter_types"
+
+
+def obstacle_to_run(session: Session, bound: BoundStatement, key: tuple[object, ...] | None, parameters: Parameters
+                    ) -> Reason | None:
+    """Why the next such call cannot take a fast path; None: it can. `key`: its fast_key, if it is the whole text."""
+    if bound.fast is None:
+        return bound.obstacle
+    if session.only_executor is not None:
+        return "sql_setting"
+    if key is None:
+        return "sql_named_parameters" if isinstance(parameters, Mapping) else "sql_indirect"
+    if bound.keys != tuple(range(len(bound.keys))) or not (
+            bound.fast.is_exact or (are_among(PLAIN, key[1:]) and not any(map(is_wide, parameters)))):
+        return "sql_parameter_types"
+    return None
+
+
+def why_given_up(session: Session, fast: FastStatement) -> Reason:
+    """Of a fast statement that was tried."""
+    if isinstance(fast, FastQuery):
+        if session.statement_timeout_s is not None:
+            return "sql_setting"
+        if fast.prepared.is_for_vector:
+            return "sql_many_rows"
+    return "sql_gave_up"
+
+
+def described(session: Session, bound: BoundStatement, parameters: Parameters, is_for_rows: bool) -> str:
+    """The way that the statement takes when it is repeated. `is_for_rows`: the row executor runs its query."""
+    fast, obstacle = bound.fast, obstacle_to_run(session, bound, fast_key("", parameters), parameters)
+    if obstacle is not None:
+        return f"none ({obstacle})"
+    if isinstance(fast, FastRead):
+        return "read"
+    if isinstance(fast, FastQuery) and session.statement_timeout_s is not None:
+        return "none (sql_setting)"
+    if isinstance(fast, FastQuery | FastChange):
+        return "none (sql_many_rows)" if not is_for_rows else "query" if isinstance(fast, FastQuery) else "change"
+    from phantomdb.core.query.fast.changes import SessionChange      # it loads the modules for tables
+    assert isinstance(fast, SessionChange)
+    return "change in the session" if fast.needs_session else "change, or in the session if its triggers need one"
