@@ -22,6 +22,9 @@ export interface About {
   address?: string;
 }
 
+/** What SET has changed in a session. */
+export type Settings = Record<string, string>;
+
 interface Waiting {
   resolve(answer: unknown[]): void;
   reject(error: Error): void;
@@ -33,6 +36,8 @@ export class Connection {
   readonly texts = new Map<string, { number: number; names: string[] }>(); // statements that the server knows
   isOpen = true;
   state = 0; // 1: in a transaction that SQL has begun; 2: in one that has failed
+  settings: Settings = {}; // that the session began with
+  newSettings: Settings | undefined; // once a statement has changed them
   /** Resolves when it has ended: with the reason, or with nothing if the client closed it. */
   readonly ended: Promise<PhantomError | undefined>;
   private end!: (reason: PhantomError | undefined) => void;
@@ -63,7 +68,8 @@ export class Connection {
       for (const task of [this.watch(), this.read()]) task.catch((error) => this.lose(lost(String(error))));
       this.socket.ipv6 = endpoint.startsWith("tcp://[");
       this.socket.connect(endpoint);
-      const greeting = { version: VERSION, key, database, ...(this.session && { session: this.session }) };
+      const { session, settings } = this;
+      const greeting = { version: VERSION, key, database, ...(session && { session, settings }) };
       return (await this.ask(0, "hello", [greeting]))[1] as About;
     } catch (error) {
       if (isLost(error)) this.lose(error as PhantomError);
@@ -148,7 +154,10 @@ export class Connection {
       this.state = (fields.state ?? 0) & 3;
       this.waiting.get(number)?.reject(new PhantomError(fields));
     } else {
-      if (answer[0] === "rows") this.state = (answer[8] as number) & 3;
+      if (answer[0] === "rows") {
+        this.state = (answer[8] as number) & 3;
+        this.newSettings = answer[10] as Settings | undefined ?? this.newSettings;
+      }
       this.waiting.get(number)?.resolve(answer);
     }
     this.waiting.delete(number);

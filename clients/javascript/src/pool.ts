@@ -22,6 +22,7 @@ export class Pool {
   /** A connection for the caller alone, who must giveBack() or close it. It waits for a lost server. */
   async take(): Promise<Connection> {
     for (let connection; (connection = this.idle.pop());) {
+      if (connection.settings !== this.servers.settings) connection.close();
       if (connection.isOpen) return connection;
     }
     return this.servers.connect();
@@ -44,6 +45,7 @@ export class Pool {
         try {
           const result = await work(connection);
           if (connection.state) throw new PhantomError({ code: "invalid_argument", message: BEGIN });
+          this.adopt(connection);
           isKept = keeps?.(result) ?? false;
           return result;
         } catch (error) {
@@ -59,6 +61,18 @@ export class Pool {
       if (next) next();
       else this.running--;
     }
+  }
+
+  /** A SET holds for all later statements, whichever connection they get. */
+  private adopt(connection: Connection): void {
+    const { settings: before, newSettings: after } = connection;
+    if (!after) return;
+    const settings = { ...this.servers.settings }; // another statement may have changed them meanwhile
+    for (const name in before) if (!(name in after)) delete settings[name];
+    for (const [name, value] of Object.entries(after)) if (value !== before[name]) settings[name] = value;
+    if (before === this.servers.settings) connection.settings = settings;
+    this.servers.settings = settings;
+    connection.newSettings = undefined;
   }
 
   close(): void {

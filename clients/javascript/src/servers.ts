@@ -4,7 +4,7 @@
  * asked who leads, while calls go on waiting. Only if another node does are their connections given up. */
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { Connection, type About } from "./connection.js";
+import { Connection, type About, type Settings } from "./connection.js";
 import { isLost, lost, type PhantomError } from "./errors.js";
 import { keyOf, serverOf, type Server, type Target } from "./target.js";
 
@@ -19,6 +19,7 @@ interface Leader {
 
 export class Servers {
   isClosed = false;
+  settings: Settings = {}; // of new connections
   private readonly known = new Map<string, Server>();
   private readonly connections = new Map<Connection, Leader>();
   private readonly probes = new Set<Connection>();
@@ -37,6 +38,7 @@ export class Servers {
       if (this.isClosed) throw lost("the connection is closed");
       const leader = this.leader ?? await this.find();
       const connection = new Connection(leader.server, before?.session ?? undefined, last);
+      connection.settings = this.settings;
       this.connections.set(connection, leader);
       void connection.ended.then((reason) => {
         this.connections.delete(connection);

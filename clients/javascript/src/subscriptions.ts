@@ -1,5 +1,6 @@
 /** Subscriptions: the client asks for the next item, and the server answers when there is one. So a slow client delays
  * no one, and its next item covers all that happened meanwhile. */
+import type { Connection } from "./connection.js";
 import { isLost } from "./errors.js";
 import type { Pool } from "./pool.js";
 import { objectOf, type Row } from "./speaker.js";
@@ -37,8 +38,10 @@ async function* subscribed(
   pool: Pool, kind: string, parts: unknown[], move?: (position: unknown) => void,
 ): AsyncGenerator<[any, any], void, void> {
   for (let isOver = false; !isOver;) {
-    const connection = await pool.take();
+    let connection: Connection | undefined;
+    const wasClosed = pool.isClosed;
     try {
+      connection = await pool.take();
       if (kind === "changes") parts[1] ??= (await connection.call("timestamp", []))[1];
       const [, number, about] = await connection.call("subscribe", [kind, ...parts]);
       if (kind === "documents" && about !== null) move?.(about);
@@ -49,10 +52,10 @@ async function* subscribed(
         isOver = isLast as boolean;
       }
     } catch (error) {
-      if (!isLost(error) || pool.isClosed) throw error;
+      if (isLost(error) && pool.isClosed && !wasClosed) return; // a loop that waits ends with db.close()
+      if (!isLost(error) || !connection) throw error;
     } finally {
-      connection.close();
-      pool.giveBack(connection);
+      connection?.close();
     }
   }
 }

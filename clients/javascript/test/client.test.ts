@@ -293,3 +293,30 @@ test("what was done is not done again", async () => {
   mock.restoreAll();
   assert.equal((await db.sql("SELECT count(*) AS n FROM once")).rows[0]!.n, 2);
 });
+
+test("a SET holds on every connection, and after a restart", async () => {
+  const own = await connect(server.url);
+  const shown = async (): Promise<Set<unknown>> => new Set(await Promise.all([1, 2, 3].map(async () =>
+    (await own.sql("SELECT current_setting('timezone') || current_setting('app.n')")).values[0]![0])));
+  try {
+    await Promise.all([own.sql("SET TIME ZONE 'Asia/Tokyo'"), own.sql("SET app.n = '1'"), own.sql("SELECT 1")]);
+    assert.deepEqual(await shown(), new Set(["Asia/Tokyo1"]));
+    await own.sql("RESET timezone");
+    assert.deepEqual(await shown(), new Set(["UTC1"]));
+    await server.stop();
+    server = await serve(folder, new URL(server.url).port);
+    assert.deepEqual(await shown(), new Set(["UTC1"]));
+  } finally {
+    own.close();
+  }
+});
+
+test("close() ends a subscription without an error", async () => {
+  const own = await connect(server.url);
+  const live = own.live("SELECT 1");
+  await live.next();
+  const next = live.next();
+  own.close();
+  assert.ok((await next).done);
+  await assert.rejects(own.live("SELECT 1").next(), { code: "connection_lost" });
+});
