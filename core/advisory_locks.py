@@ -32,6 +32,11 @@ class AdvisoryHolder:
     def holds_any(self) -> bool:
         return self.locks is not None and self.locks.is_held_by(self.number)
 
+    @property
+    def holds_lasting(self) -> bool:
+        """Whether it has a lock that outlasts the transaction."""
+        return self.locks is not None and self.locks.is_held_by(self.number, for_session=True)
+
     def require_locks(self) -> None:
         """Raises NotLeader if it had locks when their term ended: it must not go on as if it still had them."""
         if self.locks is not None and self.locks.is_closed and self.holds_any:
@@ -101,10 +106,11 @@ class AdvisoryLocks:
                         del counts[is_shared, is_local]
                 self._clean(holder, key)
 
-    def is_held_by(self, holder: int) -> bool:
-        """Whether `holder` has any lock."""
+    def is_held_by(self, holder: int, *, for_session: bool = False) -> bool:
+        """Whether `holder` has any lock; or one that it has taken for the session."""
         with self._mutex:
-            return any(holder in holders for holders in self._held.values())
+            return any(not for_session or counts[False, False] or counts[True, False]
+                       for holders in self._held.values() if (counts := holders.get(holder)) is not None)
 
     def close(self) -> None:
         """Ends all waits, and grants no lock any more."""

@@ -170,9 +170,11 @@ class Connection(Resource):
 
     def _run(self, operation: str, parameters: Parameters) -> Result:
         try:
-            if not self._autocommit and self._session.rows is None and not (
-                    operation.lstrip()[:5].lower().startswith(_BEGINNINGS)):
-                self._begin()
+            if not self._autocommit and self._session.rows is None:
+                if not operation.lstrip()[:5].lower().startswith(_BEGINNINGS):
+                    self._begin()
+                elif self._history is not None:              # it still has the statements of the last transaction
+                    self._history.spoil()
             if self._history is None or self._autocommit:
                 return self._sql.execute(operation, parameters)          # type: ignore[no-any-return]
             result: Result = self._history.run(operation, partial(self._sql.execute, operation, parameters))

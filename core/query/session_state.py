@@ -179,6 +179,14 @@ class SessionState:
         return bool(self.cursors or self._temporary.are_used or self.advisory_holder.holds_any)
 
     @property
+    def commit_leaves_state(self) -> bool:
+        """Whether the open transaction may leave temporary objects, cursors or changed settings when it commits."""
+        if self.cursors or self._temporary.are_used:
+            return True
+        before, after = self._settings_before, self._settings_after
+        return before is not None and before.values != (self.settings if after is None else after.values)
+
+    @property
     def has_work_at_commit(self) -> bool:
         """Whether a temporary table has an ON COMMIT action."""
         return bool(self._temporary.at_commit)

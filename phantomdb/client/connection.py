@@ -15,12 +15,13 @@ from typing import Any, NamedTuple
 
 from phantomdb.client.dialing import Dialer, Watch
 from phantomdb.client.states import LOST_BLOCK, NONE, ConnectionState, SessionState
-from phantomdb.client.texts import Effect
+from phantomdb.client.texts import Effect, may_write
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, InvalidArgument, PhantomError
 from phantomdb.core.values import Type
 from phantomdb.protocol.answers import Documents, Done, Failure, Rows
 from phantomdb.protocol.drivers import Driver
 from phantomdb.protocol.errors import (
+    STATE_LOST,
     AnswerLost,
     CommitUnknown,
     ConnectionLost,
@@ -43,8 +44,8 @@ _FAILURE = Failure.status
 _OF_THE_SOCKET = frozenset(("next", "item", "snapshot"))     # these name what has ended with it
 _READING = frozenset(("find", "explain", "timestamp", "subscribe", "outcome", "begin", "isolation", "database",
                       "upload", "download", "export", "written"))
-_STATE_LOST = ("the server was lost, and with it what this session had: temporary tables, locks, cursors or prepared "
-               "statements")
+_CONTROL = (Effect.BEGINS, Effect.COMMITS, Effect.ROLLS_BACK)
+_ISOLATION = "default_transaction_isolation"
 
 
 class Statement(NamedTuple):
@@ -120,7 +121,7 @@ class Connection:
         try:
             if not self.is_open:                             # another thread has closed it meanwhile
                 raise DatabaseClosed
-            if session.isolation is not None:
+            if session.isolation is not None and _ISOLATION not in session.settings:     # a SET came later
                 transport.send([0, "isolation", session.isolation])
                 self._checked(await transport.answer(0, self._patience))
         except BaseException:
@@ -163,6 +164,12 @@ class Connection:
         finally:
             if self.state is CALLING:
                 self.state = IDLE
+
+    async def require_state(self) -> None:
+        """Raises ConnectionLost if the session has lost locks or the like. Called when a transaction has begun on
+        another connection, for the same thread or task: it may count on these locks."""
+        if self.state is IDLE and self.session.transaction is NONE:
+            await self.driver.in_turn(self.turn, self.call, "timestamp")
 
     async def call_briefly(self, *call: Any) -> Message:
         """For a caller that has been told to stop: a server that is silent for a moment counts as lost."""
@@ -323,6 +330,7 @@ class Connection:
         effects = session.effects(name, arguments)
         if session.transaction is not NONE:
             if is_sent and Effect.COMMITS in effects:
+                leaves_state = session.commit_leaves_state
                 session.end_transaction()
                 try:
                     timestamp = await self._committed(lost, number)
@@ -330,7 +338,11 @@ class Connection:
                     if effects[0] is not Effect.COMMITS:     # as if a statement before the COMMIT had failed
                         session.transaction, session.is_lost = LOST_BLOCK, True
                     raise
+                if leaves_state:                             # the next call says that it is gone
+                    session.is_lost = session.holds_state = True
                 if len(effects) > 1:
+                    if [effect for effect in effects if effect in _CONTROL][-1] is Effect.BEGINS:
+                        session.transaction, session.is_lost = LOST_BLOCK, True
                     raise AnswerLost
                 return _ended(number, name, "COMMIT", timestamp)
             if effects[0] in (Effect.COMMITS, Effect.ROLLS_BACK):
@@ -341,14 +353,14 @@ class Connection:
                 return _ended(number, name, "ROLLBACK")
         if name in _OF_THE_SOCKET:
             raise lost
-        only_reads = name in _READING or set(effects) == {Effect.READS}
+        only_reads = name in _READING or (set(effects) == {Effect.READS} and not may_write(arguments[0]))
         if session.is_lost:
             session.is_lost = session.holds_state = False
             if is_sent and not only_reads:             # ConnectionLost would say that it had no effect
                 with contextlib.suppress(TransactionLost):
                     await self._committed(lost, number)
-                    raise AnswerLost(f"the call took effect, but {_STATE_LOST}")
-            raise ConnectionLost(_STATE_LOST)
+                    raise AnswerLost(f"the call took effect, but {STATE_LOST}")
+            raise ConnectionLost(STATE_LOST)
         return await self._again(lost, number, call, only_reads=only_reads, is_sent=is_sent)
 
     async def _again(self, lost: ConnectionLost, number: int, call: tuple[Any, ...], *, only_reads: bool,

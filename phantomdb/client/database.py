@@ -62,10 +62,11 @@ class _Collections(api.QueryMethods):
 class RemoteTransaction(api.TransactionMethods, _Collections):
     """An atomic, isolated unit of work. One thread at a time may use it."""
 
-    def __init__(self, pool: Pool, isolation: Isolation, turn: int | None = None, holds: bool = False) -> None:
+    def __init__(self, pool: Pool, threads: Threads, isolation: Isolation, turn: int | None = None, holds: bool = False
+                 ) -> None:
         self._pool, self.isolation = pool, isolation
         self._source = Transaction(pool.take_idle() or BLOCKING.finish(pool.take()), pool.give_back)
-        BLOCKING.finish(self._source.begin(isolation, turn, holds))
+        BLOCKING.finish(self._source.begin(isolation, turn, holds, threads.current))
 
     def _connection(self) -> Connection:
         return self._source.own()
@@ -123,7 +124,7 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
 
     def transaction(self, *, isolation: Isolation = "serializable") -> RemoteTransaction:
         """A new transaction; strictly serializable unless isolation="snapshot"."""
-        return RemoteTransaction(self._pool, isolation)
+        return RemoteTransaction(self._pool, self._source, isolation)
 
     def run(self, function: Callable[[RemoteTransaction], T], *, isolation: Isolation = "serializable",
             timeout_s: float = RUN_TIMEOUT_S) -> T:
@@ -131,7 +132,7 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         function take turns across all programs, and other transactions wait for them unless they are slow."""
         attempts = Attempts(self._pool.turns, function, timeout_s)
         while True:
-            transaction = RemoteTransaction(self._pool, isolation, *attempts.turn())
+            transaction = RemoteTransaction(self._pool, self._source, isolation, *attempts.turn())
             with attempts, transaction:
                 return function(transaction)
 

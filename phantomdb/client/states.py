@@ -41,7 +41,8 @@ class SessionState:
     def __init__(self) -> None:
         self.transaction = NONE
         self.is_lost = False                                 # the transaction, or what the session held
-        self.holds_state = False                             # temporary tables or the like, from outside a transaction
+        self.holds_state = False                             # temporary tables or the like, which no rollback removes
+        self.commit_leaves_state = False                     # the open transaction has made such, or has made a SET
         self.reported = 0                                    # the number of the State in the last answer
         self.settings: dict[str, str] = {}                   # made by SET outside transactions
         self.isolation: str | None = None                    # for transactions that BEGIN starts
@@ -59,6 +60,9 @@ class SessionState:
         self.transaction = FAILED_BLOCK if State.FAILED in state else BLOCK if State.IN_TRANSACTION in state else NONE
         if self.transaction is NONE:
             self.holds_state = State.HOLDS_STATE in state
+        elif State.HOLDS_AFTER_END in state:
+            self.holds_state = True
+        self.commit_leaves_state = State.HOLDS_AFTER_COMMIT in state
 
     def lose(self) -> None:
         """The connection is gone, and the server's session with it."""
@@ -69,7 +73,7 @@ class SessionState:
 
     def end_transaction(self) -> None:
         self.is_lost = self.is_lost and self.holds_state
-        self.transaction = NONE
+        self.transaction, self.commit_leaves_state = NONE, False
 
     def effects(self, name: str, arguments: Sequence[Any]) -> list[Effect]:
         """What a call does to the transaction, statement by statement."""

@@ -2,10 +2,15 @@
 from __future__ import annotations
 
 from enum import Enum
+from itertools import pairwise
 
 from phantomdb.core._ext.text import sql_text
 
 _READING = (b"SELECT", b"VALUES", b"TABLE", b"SHOW", b"EXPLAIN")
+_WRITING = frozenset((b"INTO", b"ANALYZE", b"ANALYSE"))
+_BEFORE_BRACKETS = frozenset("""
+    all and any array as by cast coalesce else except exists filter from greatest group having in intersect join lateral
+    least not nullif on or over row select then union using values when where""".split())
 
 
 class Effect(Enum):
@@ -14,28 +19,43 @@ class Effect(Enum):
     READS = "reads"                      # as far as its first word tells
     BEGINS = "begins"
     COMMITS = "commits"
-    ROLLS_BACK = "rolls back"            # the whole transaction, not to a savepoint
+    ROLLS_BACK = "rolls back"            # and leaves none: not to a savepoint, not AND CHAIN
     COPIES = "copies"
     OTHER = "other"
 
 
 def effects_of(text: str) -> list[Effect]:
-    """Of each statement; never empty."""
+    """Of each statement, and two of COMMIT AND CHAIN; never empty."""
     try:
         data, spans = text.encode(), sql_text.statements(text)
     except (AttributeError, UnicodeError):                   # the server refuses it
         return [Effect.OTHER]
-    return [_effect(data[start:stop]) for start, stop in spans] or [Effect.OTHER]
+    return [effect for start, stop in spans for effect in _effects(data[start:stop])] or [Effect.OTHER]
 
 
-def _effect(statement: bytes) -> Effect:
-    first, *others = [statement[start:stop].upper() for _, start, stop in sql_text.tokens(statement.decode())[:3]]
+def _effects(statement: bytes) -> list[Effect]:
+    first, *others = _words(statement, 5)
+    is_chained = b"CHAIN" in others and b"NO" not in others
     if first in (b"BEGIN", b"START"):
-        return Effect.BEGINS
+        return [Effect.BEGINS]
     if first in (b"COMMIT", b"END"):
-        return Effect.COMMITS
-    if first in (b"ROLLBACK", b"ABORT") and b"TO" not in others:
-        return Effect.ROLLS_BACK
+        return [Effect.COMMITS, Effect.BEGINS] if is_chained else [Effect.COMMITS]
+    if first in (b"ROLLBACK", b"ABORT") and b"TO" not in others and not is_chained:
+        return [Effect.ROLLS_BACK]
     if first == b"COPY":
-        return Effect.COPIES
-    return Effect.READS if first in _READING else Effect.OTHER
+        return [Effect.COPIES]
+    return [Effect.READS if first in _READING else Effect.OTHER]
+
+
+def _words(text: bytes, most: int | None = None) -> list[bytes]:
+    return [text[start:stop].upper() for _, start, stop in sql_text.tokens(text.decode())[:most]]
+
+
+def may_write(query: str) -> bool:
+    """Whether a text whose statements all begin like queries may change something all the same: by SELECT INTO, by
+    EXPLAIN ANALYZE, or by a function that is not built in."""
+    from phantomdb.core.query.functions.index import NAMES
+    words = _words(query.encode())
+    called = {word.decode().lower() for word, following in pairwise(words)
+              if following == b"(" and (word[-1:].isalnum() or word[-1:] in b'_"' or not word.isascii())}
+    return bool(_WRITING.intersection(words) or called.difference(_BEFORE_BRACKETS, *NAMES.values()))

@@ -31,6 +31,11 @@ class Threads(Source):
             connection = self.connection()
         return finish_in_turn(connection.turn, operation, connection, arguments, named)
 
+    @property
+    def current(self) -> Connection | None:
+        """This thread's, if it has one."""
+        return getattr(self._local, "connection", None)
+
     def connection(self) -> Connection:
         """This thread's."""
         connection: Connection | None = getattr(self._local, "connection", None)

@@ -37,11 +37,15 @@ class Transaction(Source):
         connection = self.own()                              # not earlier: a coroutine may start after the end
         return await self._driver.run(connection.turn, operation, connection, arguments, named)
 
-    async def begin(self, isolation: Isolation, turn: int | None = None, holds: bool = False) -> None:
-        """`turn` and `holds` are those of turns.py."""
+    async def begin(self, isolation: Isolation, turn: int | None = None, holds: bool = False,
+                    beside: Connection | None = None) -> None:
+        """`turn` and `holds` are those of turns.py. `beside` has the session of the thread or task. If that still has
+        its locks after the begin, a change of the leader ends both, so the transaction cannot outlive them."""
         connection = self.own()
         try:
             answer = await connection.call("begin", isolation, turn, *((True,) if holds else ()))
+            if beside is not None and (beside.session.holds_state or beside.session.is_lost):
+                await beside.require_state()
         except BaseException:
             self.abandon()
             raise

@@ -27,9 +27,12 @@ class State(IntFlag):
     IN_TRANSACTION = 1                   # in one that BEGIN started
     FAILED = 2                           # instead of IN_TRANSACTION: only ROLLBACK is possible
     HOLDS_STATE = 4                      # a new session would lack its temporary objects, locks or cursors
+    # Version 2, inside a transaction:
+    HOLDS_AFTER_END = 8                  # it has locks or prepared statements that even a rollback leaves
+    HOLDS_AFTER_COMMIT = 16              # a commit may leave temporary objects, cursors or changed settings
 
 
-STATES = tuple(map(State, range(8)))     # by their numbers: calling an enum takes ten times as long
+STATES = tuple(map(State, range(32)))    # by their numbers: calling an enum takes ten times as long
 
 
 class Answer(Struct):

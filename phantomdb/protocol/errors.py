@@ -22,6 +22,8 @@ _NO_FIELDS = frozenset(("code", "message", "number", "name", "code_name", "detai
 _PYTHON: dict[str, type[Exception]] = {
     error.__name__: error for error in (TypeError, ValueError, OverflowError, NotImplementedError, LookupError,
                                         KeyError, IndexError, AttributeError)}
+STATE_LOST = ("the server was lost, and with it what this session had: temporary tables, locks, cursors or prepared "
+              "statements")
 
 
 class NotSendable(TypeError):

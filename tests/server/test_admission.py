@@ -9,6 +9,9 @@ import pytest
 from protocols import CLIENTS, CLOSED, Client, Http, Lines, Mongo, Node, Server, WebSocket, code_of
 from waiting import PATIENCE_S, until
 
+import phantomdb
+from phantomdb.core.errors import LimitExceeded
+from phantomdb.protocol.errors import Overloaded
 from phantomdb.server import keys
 from phantomdb.server.admission.turns import Turn
 
@@ -184,6 +187,20 @@ def test_transactions(serve: Serve, kind: type[Client]) -> None:
     server.client(kind).insert()
     first.commit()
     server.client(kind).begin()
+
+
+def test_a_text_that_has_committed_is_not_to_be_sent_again(serve: Serve) -> None:
+    server = serve(transactions_max=1)
+    server.client(Node).begin()
+    with phantomdb.connect(f"phantomdb://127.0.0.1:{server.node[1]}", key=server.keys["admin"]) as db:
+        db.sql("CREATE TABLE once (n integer)")
+        with pytest.raises(Overloaded):
+            db.sql("BEGIN; INSERT INTO once VALUES (1)")
+        with pytest.raises(LimitExceeded, match="has committed"):
+            db.sql("BEGIN; INSERT INTO once VALUES (2); COMMIT; BEGIN")
+        with pytest.raises(Overloaded):
+            db.sql("BEGIN")
+        assert db.sql("TABLE once").fetchall() == [(2,)]
 
 
 def test_the_protocols_share_a_limit(serve: Serve) -> None:

@@ -108,8 +108,9 @@ class AsyncTransaction(api.TransactionMethods, _QueryMethods):
         super().__getattr__(name)
 
     async def _begin(self, turn: int | None = None, holds: bool = False) -> Self:
-        self._source = await self._tasks.sessions().transaction()
-        await self._source.begin(self.isolation, turn, holds)
+        sessions = self._tasks.sessions()
+        self._source = await sessions.transaction()
+        await self._source.begin(self.isolation, turn, holds, sessions.owner().connection)
         return self
 
     @property

@@ -92,7 +92,6 @@ class Calls(SessionCalls):
         self._server, self._peer = server, peer
         self._takes_arrow = self._reads_anywhere = False
         self._max_staleness_s = 0.0
-        self._version = 1                                    # of the protocol, as hello has agreed
         self._settings: dict[str, str] = {}                  # of the session, as the client knows them
         self._texts: dict[str, int] = {}                     # statements that the client may name by a number
         self._by_number: list[str] = []
@@ -142,12 +141,17 @@ class Calls(SessionCalls):
                 self._forget_term = term.watch(self._end_with_term)
         try:
             if self.receipts is not None and name in _CHANGING:
-                return self.receipts.run(number, lambda: self._called(name, call, arguments), self.failed)
+                is_repeated = self.receipts.has(number)
+                answer = self.receipts.run(number, lambda: self._called(name, call, arguments), self.failed)
+                if is_repeated and answer[0] == Rows.status and (settings := Rows(*answer[1:]).settings) is not None:
+                    self.sql.execute("RESET ALL")            # the call made them in the session that is gone
+                    self._configure(settings)
+                return answer
             return self._called(name, call, arguments)
         except NotLeader as error:                           # a write on a follower
             raise error if home is None else home.named(error) from None
         finally:
-            self.count_transaction()
+            self.count_transaction(number)
 
     @staticmethod
     def _called(name: str, call: Callable[..., Answer], arguments: list[Any]) -> Wire:
@@ -217,9 +221,7 @@ class Calls(SessionCalls):
         self.sql = session.frontend("sql")
         self._session = session
         self._takes_arrow = greeting.get("arrow") is True
-        for setting in (greeting.get("settings") or {}).items():
-            self.sql.execute("SELECT set_config(?, ?, false)", setting)
-        self._settings = dict(self._session.settings)
+        self._configure(greeting.get("settings") or {})
         if (identity := greeting.get("session")) is not None:
             self._server.sessions.enter(identity, self._peer)
             self._identity = identity
@@ -238,6 +240,11 @@ class Calls(SessionCalls):
             if self._version > 1 and identity is None and member.leads:  # it may be asking about a silent node
                 about["down"] = [node.address for node in member.seen().nodes if not node.is_alive]
         return Done(about)
+
+    def _configure(self, settings: dict[str, str]) -> None:
+        for setting in settings.items():
+            self.sql.execute("SELECT set_config(?, ?, false)", setting)
+        self._settings = dict(self.session.settings)
 
     def call_outcome(self, session: bytes, number: int) -> Answer:
         """The commit timestamp of a call, also of a session whose connection was lost; nil if it was not committed."""

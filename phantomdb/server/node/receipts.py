@@ -25,8 +25,8 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
 from phantomdb.core.storage.transactions import Tries
-from phantomdb.protocol.answers import Documents, Rows, Wire
-from phantomdb.protocol.errors import AnswerLost
+from phantomdb.protocol.answers import Documents, Rows, State, Wire
+from phantomdb.protocol.errors import STATE_LOST, AnswerLost
 from phantomdb.protocol.values import packed, unpacked
 
 if TYPE_CHECKING:
@@ -77,6 +77,10 @@ class Receipts:
     def has(self, number: object) -> bool:
         """Whether an earlier connection has made this call."""
         return type(number) is int and number in self._answers
+
+    def has_split(self, number: object) -> bool:
+        """Whether this call, which has just run, has ended a transaction with writes before its own end."""
+        return number == self._number and self._is_split
 
     def run(self, number: int, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]) -> Wire:
         """Run a call, or return its stored answer; `failed` turns an error into an answer. Raises the errors of `work`
@@ -188,7 +192,8 @@ class TokenReceipt:
 
 def _repeated(answer: Wire | None) -> Wire:
     """A stored answer without the numbers that belonged to the earlier connection, those of the remaining pages and of
-    the statement. Raises AnswerLost if there were remaining pages."""
+    the statement. Raises AnswerLost if there were remaining pages, or if the answer would let the client believe in a
+    lock or the like that has ended with that connection."""
     if answer is None:
         raise AnswerLost
     status, *fields = answer
@@ -198,7 +203,9 @@ def _repeated(answer: Wire | None) -> Wire:
     if paged.rest is not None:
         raise AnswerLost
     if isinstance(paged, Rows):
-        paged.state, paged.statement, paged.settings = 0, None, None
+        if paged.state & State.HOLDS_STATE:
+            raise AnswerLost(f"the call took effect, but {STATE_LOST}")
+        paged.state, paged.statement = 0, None
     return paged.wire()
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.bounded import Bounded
-from phantomdb.core.errors import InvalidArgument, TransactionClosed
+from phantomdb.core.errors import InvalidArgument, LimitExceeded, TransactionClosed
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.protocol.answers import Answer, Done, State
 from phantomdb.protocol.errors import Overloaded, Unauthorized
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 COLLECTIONS_MAX = 1000                   # cached by one connection
 # Plain numbers, because operators of enums are slow.
 _IN_TRANSACTION, _FAILED, _HOLDS_STATE = State.IN_TRANSACTION.value, State.FAILED.value, State.HOLDS_STATE.value
+_HOLDS_AFTER_END, _HOLDS_AFTER_COMMIT = State.HOLDS_AFTER_END.value, State.HOLDS_AFTER_COMMIT.value
 
 
 class SessionCalls(FileCalls):
@@ -32,6 +33,7 @@ class SessionCalls(FileCalls):
         self._inner: Session | None = None                   # of the last transaction
         self._savepoints: list[Savepoint] = []               # of that one, by their marks from 1
         self.sql: Any = None
+        self._version = 1                                    # of the protocol, as hello has agreed
         self.transaction: Transaction | None = None
         self.collections: Bounded[str, Any] = Bounded(COLLECTIONS_MAX)       # for use outside transactions
         self._interruption = Cancellation()                  # of the call that runs
@@ -56,8 +58,15 @@ class SessionCalls(FileCalls):
         session = self._session
         if session is None:
             return 0
-        return (0 if not session.in_transaction else _FAILED if session.is_failed else _IN_TRANSACTION) | (
-            _HOLDS_STATE if session.holds_state or self.sql.prepared else 0)
+        state = _HOLDS_STATE if session.holds_state or self.sql.prepared else 0
+        if not session.in_transaction:
+            return state
+        if self._version > 1:
+            if state and (self.sql.prepared or session.advisory_holder.holds_lasting):
+                state |= _HOLDS_AFTER_END
+            if session.commit_leaves_state:
+                state |= _HOLDS_AFTER_COMMIT
+        return state | (_FAILED if session.is_failed else _IN_TRANSACTION)
 
     # ---------------------------------------------------------------- transactions
 
@@ -68,13 +77,17 @@ class SessionCalls(FileCalls):
     def may_hold_locks(self) -> bool:
         return self.in_transaction or (self._session is not None and self._session.holds_state)
 
-    def count_transaction(self) -> None:
-        """Called after each call. Raises Overloaded if it has begun a transaction too many, which is rolled back."""
+    def count_transaction(self, number: object) -> None:
+        """Called after each call. Raises Overloaded if it has begun a transaction too many, which is rolled back; or
+        LimitExceeded if it has committed another before, since it must not be sent again then."""
         try:
             self.client.set_in_transaction(self.in_transaction)
-        except Overloaded:
+        except Overloaded as error:
             self.call_rollback()
             self.session.rollback()
+            if self.receipts is not None and self.receipts.has_split(number):
+                raise LimitExceeded(f"the text has committed changes, but its last transaction was rolled back: {error}"
+                                    ) from None
             raise
 
     def call_begin(self, isolation: str = "serializable", turn: int | None = None, holds: bool = False) -> Answer:
