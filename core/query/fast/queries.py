@@ -52,8 +52,9 @@ class FastQuery(FastStatement):
             return None
         rows = session.rows
         if rows is not None:
-            session.renew(rows)
-            if not self.is_for(rows.catalog):
+            if rows.transaction.settles:
+                session.renew(rows)
+            if rows.catalog is not self.catalog and not self.is_for(rows.catalog):
                 return None
         prepared = self.prepared
         result_rows: Any

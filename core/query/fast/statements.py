@@ -276,7 +276,8 @@ class FastChange(FastStatement):
         core = rows.transaction.core
         if not session.may_write or not core.is_open:
             return None
-        session.renew(rows)
+        if rows.transaction.settles:
+            session.renew(rows)
         if session.is_failed or session.is_read_only or (
                 rows.catalog is not self.catalog and not self.is_for(rows.catalog)):
             return None

@@ -323,7 +323,8 @@ def _to_precision(moment: datetime, digits: int | None) -> datetime:
 
 
 def _now(digits: int | None = None) -> datetime:
-    return _to_precision(context.current().now, digits)
+    now = context.current().now
+    return now if digits is None else _to_precision(now, digits)
 
 
 def _local_now(digits: int | None = None) -> datetime:

@@ -378,7 +378,10 @@ def in_utc(local: datetime.datetime, zone: datetime.tzinfo) -> datetime.datetime
 def to_local(moment: datetime.datetime) -> datetime.datetime:
     """What clocks in the session's zone show at `moment`."""
     try:
-        return moment.astimezone(context.current().zone).replace(tzinfo=None)
+        local = moment.astimezone(context.current().zone)
+        if local.__class__ is datetime.datetime:             # not infinite; much faster than replace()
+            return datetime.datetime.combine(local, local.time())
+        return local.replace(tzinfo=None)
     except OverflowError:
         raise DatetimeOutOfRange("timestamp out of range") from None
 
