@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.work import BuildIndex, Change
     from phantomdb.core.query.result import Result, RowStream
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.core.tables.rows import ConstraintModes, RowTransaction
 
 T = TypeVar("T")
 MAX_DEPTH = 30                           # of nested statements in triggers and functions
@@ -60,6 +60,7 @@ class Savepoint:
     catalog: Catalog
     settings: tuple[SessionSettings, SessionSettings | None] | None
     cursors: dict[str, Cursor]
+    constraint_modes: ConstraintModes
 
 
 class Session(SessionState):
@@ -226,7 +227,7 @@ class Session(SessionState):
             raise TransactionAborted
         settings = None if self._settings_before is None else (self._state(), self._settings_after)
         return Savepoint(name, len(self._savepoints) + bool(name), transaction.core.mark(), rows.catalog, settings,
-                         dict(self.cursors))
+                         dict(self.cursors), rows.constraint_modes)
 
     def release(self, name: str) -> None:
         """Forgets a savepoint and those after it, and keeps their changes."""
@@ -242,6 +243,7 @@ class Session(SessionState):
         transaction, rows = self._require()
         del self._savepoints[savepoint.depth:]
         transaction.core.rollback_to(savepoint.mark if written is None else written)
+        rows.constraint_modes = savepoint.constraint_modes
         self._set_catalog(rows, self._renewed(rows, savepoint.catalog))
         if self._settings_before is not None:
             now, self._settings_after = savepoint.settings or (self._settings_before, None)

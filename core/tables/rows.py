@@ -7,8 +7,9 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Collection, Iterable, Iterator
-from typing import TYPE_CHECKING, Final, Protocol
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from phantomdb.core._ext.rows.writes import fence
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
@@ -35,6 +36,16 @@ class _Default:
 
 
 DEFAULT: Final = _Default()          # among the values of an insert or update: the column's default
+
+
+class ConstraintModes(NamedTuple):
+    """Which constraints SET CONSTRAINTS has deferred (true) or made immediate."""
+
+    of_all: bool | None = None
+    of_named: Mapping[tuple[int, str], bool] = MappingProxyType({})      # by (table, name)
+
+
+_AS_DECLARED = ConstraintModes()
 
 
 def get_validated(keys: TransactionKeySpace, key: bytes) -> bytes | None:
@@ -74,8 +85,8 @@ class RowTransaction:
     `catalog`: what the transaction sees; assign it again after the transaction changes it.
     """
 
-    __slots__ = ("__weakref__", "_clock", "_now", "_pending", "catalog", "catalog_space", "fenced", "layouts",
-                 "routines", "sequences", "space", "transaction")
+    __slots__ = ("__weakref__", "_clock", "_now", "_pending", "catalog", "catalog_space", "constraint_modes",
+                 "fenced", "layouts", "routines", "sequences", "space", "transaction")
 
     def __init__(self, transaction: KeyTransaction, catalog: Catalog, layouts: LayoutCache,
                  sequences: SequenceStore, clock: Callable[[], datetime.datetime] = utc_now) -> None:
@@ -86,6 +97,7 @@ class RowTransaction:
         self._clock = clock
         self._now: datetime.datetime | None = None
         self._pending: PendingChecks | None = None
+        self.constraint_modes = _AS_DECLARED
         self.routines: Routines | None = None                # of the session that writes; None: triggers run no blocks
 
     @property
@@ -191,27 +203,24 @@ class DeferrableCheck(Protocol):
 
 
 class PendingChecks:
-    """The checks that one transaction has deferred until it commits, and which of its constraints are deferred now.
+    """The checks that one transaction has deferred until it commits.
 
     Checks are never removed: a savepoint that is rolled back may contain SET CONSTRAINTS ... IMMEDIATE, and then the
     state before it has to be checked again.
     """
 
-    __slots__ = ("_all", "_checks", "_modes", "_rows")
+    __slots__ = ("_checks", "_rows")
 
     def __init__(self, rows: RowTransaction) -> None:
         self._rows = rows
         self._checks: dict[DeferrableCheck, None] = {}
-        self._all: bool | None = None                                    # SET CONSTRAINTS ALL
-        self._modes: dict[tuple[int, str], bool] = {}                    # ... of one constraint: (table, name)
 
     def set_mode(self, names: Collection[tuple[int, str]] | None, is_deferred: bool) -> None:
         """SET CONSTRAINTS for the given (table, constraint name) pairs, or for all deferrable constraints. Constraints
         that become immediate are checked at once. IntegrityViolation."""
-        if names is None:
-            self._all, self._modes = is_deferred, {}
-        else:
-            self._modes |= dict.fromkeys(names, is_deferred)
+        of_all, of_named = self._rows.constraint_modes
+        self._rows.constraint_modes = ConstraintModes(is_deferred) if names is None else ConstraintModes(
+            of_all, {**of_named, **dict.fromkeys(names, is_deferred)})
         if not is_deferred:
             self.check_now(names)
 
@@ -220,8 +229,8 @@ class PendingChecks:
         if (constraint := check.constraint(self._rows)) is None or not constraint[1].is_deferrable:
             return False
         table, definition = constraint
-        default = definition.is_deferred if self._all is None else self._all
-        if not self._modes.get((table.id, definition.name), default):
+        of_all, of_named = self._rows.constraint_modes
+        if not of_named.get((table.id, definition.name), definition.is_deferred if of_all is None else of_all):
             return False
         self._checks[check] = None
         return True
