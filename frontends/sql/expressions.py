@@ -14,7 +14,7 @@ from phantomdb.core.query.errors import (
     DatatypeMismatch, FeatureNotSupported, IndeterminateDatatype, QueryError, SyntaxFailure, UndefinedColumn,
     WrongObjectType,
 )
-from phantomdb.core.query.planning.facts import facts
+from phantomdb.core.query.planning.facts import VOLATILE, facts
 from phantomdb.core.query.planning.rewrite import transform
 from phantomdb.core.query.values.coercion import common_type, without_parameters
 from phantomdb.core.query.values.numbers import read_numeric
@@ -304,22 +304,27 @@ class ExpressionBinder(BaseExpressionBinder):
         return self.builder.array(items, body.get("location"))
 
     def _case(self, body: Node) -> plan.Expression:
-        subject, branches = body.get("arg"), []
+        subject, branches, compared = None if "arg" not in body else self.bind(body["arg"]), [], []
         for item in body["args"]:
             branch = item["CaseWhen"]
             if subject is None:
                 condition = self.builder.condition(self.bind(branch["expr"]), "CASE WHEN", location_of(branch["expr"]))
             else:
-                condition = self.builder.compare("=", self.bind(subject), self.bind(branch["expr"]),
+                compared.append(self.bind(branch["expr"]))
+                condition = self.builder.compare("=", self.bind(body["arg"]) if branches else subject, compared[-1],
                                                  branch.get("location"))
             branches.append((condition, self.bind(branch["result"])))
         default = body.get("defresult")
         values = [item["CaseWhen"]["result"] for item in body["args"]] + ([] if default is None else [default])
         try:
-            return self.builder.case(branches, None if default is None else self.bind(default))
+            case = self.builder.case(branches, None if default is None else self.bind(default))
         except DatatypeMismatch as error:
             error.position = error.position or location_of(values[-1])
             raise
+        if subject is None or len(branches) == 1 or not facts(subject).traits & VOLATILE:
+            return case
+        place = self.builder.call("first equal", [subject, *compared], body.get("location"))
+        return plan.Call(case.type, "choice", (place, *(value for _, value in case.branches), case.default))
 
     def _indirection(self, body: Node) -> plan.Expression:
         """a[1], a[1:2], (a).b"""

@@ -21,6 +21,11 @@ def _nullif(types: Sequence[Type], value: Any, other: Any) -> Any:
     return None if key(value) == key(other) else value
 
 
+def _first_equal(types: Sequence[Type], value: Any, *others: Any) -> int:
+    return next((place for place, other in enumerate(others)
+                 if value is not None and _nullif(types, value, other) is None), len(others))
+
+
 def _greatest(types: Sequence[Type], *values: Any) -> Any:
     there = [value for value in values if value is not None]
     return max(there, key=sort_key(types[0])) if there else None
@@ -67,6 +72,13 @@ for _name, _python, _form, _summary, _takes_types in (
 register(Overload("nullif", FunctionKind.SCALAR, (Like.ELEMENT, Like.ELEMENT), lambda types: types[0], _nullif,
                   _call("nullif"), is_strict=False, takes_types=True,
                   summary="NULL if the two are equal, else the first"))
+# CASE x WHEN ... with a volatile x is choice(first equal(x, ...), ...), so that x is computed once.
+register(Overload("first equal", FunctionKind.SCALAR, (Like.ELEMENT, Like.ELEMENT), INT, _first_equal, is_variadic=True,
+                  is_strict=False, takes_types=True,
+                  summary="how many further arguments come before one that equals the first"))
+register(Overload("choice", FunctionKind.SCALAR, (INT, Like.ELEMENT), Like.ELEMENT,
+                  lambda place, *values: values[place], is_variadic=True, is_strict=False,
+                  summary="the further argument at a place, counted from 0"))
 register(Overload("num_nulls", FunctionKind.SCALAR, (Like.ANY, Like.ANY), INT,
                   lambda *values: sum(value is None for value in values), _count_form("IS NULL"), is_variadic=True,
                   is_strict=False, summary="the number of arguments that are NULL"))

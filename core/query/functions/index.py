@@ -62,7 +62,8 @@ NAMES = {
         any, ilike all, not ilike any, not ilike all, ~ any, ~ all, !~ any, !~ all, ~* any, ~* all, !~* any, !~*
         all, array_to_string, string_to_array"""),
     "subscripts": _names("with element, with slice, with member"),
-    "conditional": _names("coalesce, greatest, least, nullif, num_nulls, num_nonnulls, under condition"),
+    "conditional": _names("coalesce, greatest, least, nullif, num_nulls, num_nonnulls, under condition, "
+                          "first equal, choice"),
     "documents": _names("document_matches"),
     "routines": _names("call routine, routine rows, pg_trigger_depth"),
     "fields": _names("""

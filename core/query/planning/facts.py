@@ -29,6 +29,7 @@ ROUTINE = 512                            # it calls a function that a user has d
 WRITES = 1024                            # ... which may change rows
 
 _NONE: frozenset[int] = frozenset()
+_IN_TURN = ("choice", "nullif")          # the vector executor computes their arguments more often than it should
 
 
 class Facts:
@@ -92,6 +93,8 @@ def _of_call(call: Any) -> Facts:
         traits |= argument_facts.traits
         if argument_facts.columns is not columns:
             columns = columns | argument_facts.columns if columns else argument_facts.columns
+    if traits & VOLATILE and call.name in _IN_TURN:
+        traits |= RECORD
     return Facts(columns, traits)
 
 

@@ -193,6 +193,10 @@ class _Compiler:
     def coalesce(self, call: Call, depth: int) -> RowExpression:
         return Coalesce(self.all(call.arguments, depth))
 
+    def choice(self, call: Call, depth: int) -> RowExpression:
+        place, *values = self.all(call.arguments, depth)
+        return RowFunction(lambda row: values[place(row)](row))
+
     def connective(self, call: Call, depth: int) -> RowExpression:
         """Compiles a chain of "and" or "or" as one level."""
         decisive = call.name == "or"
@@ -295,6 +299,7 @@ _SPECIAL: dict[str, Callable[[_Compiler, Call, int], RowExpression]] = {
     "is distinct from": _Compiler.distinct, "is not distinct from": _Compiler.distinct,
     **dict.fromkeys(("= any", "<> all"), _Compiler.array_membership),
     "in": _Compiler.membership, "between": _Compiler.between, "coalesce": _Compiler.coalesce,
+    "choice": _Compiler.choice,
 }
 
 
