@@ -186,6 +186,10 @@ class NotInThatState(QueryError):
     code, sqlstate = "not_in_that_state", "55000"
 
 
+class ObjectInUse(QueryError):
+    code, sqlstate = "object_in_use", "55006"
+
+
 class GroupingError(QueryError):
     code, sqlstate = "grouping_error", "42803"
 

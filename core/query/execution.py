@@ -15,6 +15,7 @@ from phantomdb.core.query.query_executor import QueryExecutor, Row
 from phantomdb.core.query.result import Result
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.row_writer import Unfinished
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.changes.programs import ChangeProgram
     from phantomdb.core.tables.rows import RowTransaction
@@ -26,15 +27,29 @@ class Executor(QueryExecutor):
     def execute(self, statement: plan.Statement, rows: RowTransaction, parameters: Sequence[Any], tag: str) -> Result:
         match statement:
             case plan.Steps():
-                from phantomdb.core.query.changes import steps
-                return steps.run(lambda step, values, tag: self.execute(step, rows, values, tag), statement, parameters,
-                                 tag)
+                return self._steps(statement, rows, parameters, tag)
             case plan.Query(locks=plan.RowLocks()):
                 from phantomdb.core.query.changes import locking
                 return locking.run(self, statement, rows, parameters, tag)
             case plan.Query():
                 return self.query(statement, rows, parameters, tag)
         return self.change(self.program(statement, rows.catalog), rows, parameters)
+
+    def _steps(self, statement: plan.Steps, rows: RowTransaction, parameters: Sequence[Any], tag: str) -> Result:
+        """The changes of all steps end together: foreign keys, their actions and triggers AFTER wait for the last."""
+        from phantomdb.core.query.changes import steps
+        from phantomdb.core.tables.statement import RowStatement
+        whole = RowStatement(rows)
+
+        def execute(step: plan.Statement, values: Sequence[Any], tag: str) -> Result:
+            if isinstance(step, plan.Query | plan.Steps):
+                return self.execute(step, rows, values, tag)
+            program = self.program(step, rows.catalog)
+            return self.change(program, rows, values, unfinished=whole.unfinished_for(program.table))
+
+        result = steps.run(execute, statement, parameters, tag)
+        whole.finish()
+        return result
 
     def execute_many(self, statement: plan.Change | plan.Steps, rows: RowTransaction,
                      parameters: Sequence[Sequence[Any]]) -> int:
@@ -53,11 +68,11 @@ class Executor(QueryExecutor):
         return self.prepared.change(statement, catalog, is_for_vector=self.session.only_executor == "vector")
 
     def change(self, program: ChangeProgram, rows: RowTransaction, parameters: Sequence[Any],
-               source: list[Row] | None = None) -> Result:
-        """Runs a change. `source`: the result of its query, if the caller has it."""
+               source: list[Row] | None = None, unfinished: Unfinished | None = None) -> Result:
+        """Runs a change. For `source` and `unfinished` see ChangeProgram.run()."""
         rows.fence_all(program.reach.fences, writes=True)
         try:
-            result = program.result(program.run(self, rows, parameters, source))
+            result = program.result(program.run(self, rows, parameters, source, unfinished))
         finally:
             self.session.sequence_values.update(rows.sequences.noted())
         self.session.engine.figures.note(program.table, result.row_count)

@@ -12,13 +12,13 @@ from threading import local
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import ref
 
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function, Table
 from phantomdb.core.query import context
-from phantomdb.core.query.errors import FeatureNotSupported, ReadOnlyTransaction, UndefinedFunction
+from phantomdb.core.query.errors import FeatureNotSupported, ObjectInUse, ReadOnlyTransaction, UndefinedFunction
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import Table, Trigger
+    from phantomdb.core.catalog.objects import Trigger
     from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
@@ -60,15 +60,22 @@ class SessionRoutines:
         return self._running()[0].trigger_depth
 
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Row | None:
-        """The row that the trigger's function returns; None: NULL."""
+        """The row that the trigger's function returns; None: NULL. ObjectInUse: it has changed the table's columns or
+        indexes, by which its row is about to be written."""
         session, rows = self._running()
+        catalog = rows.catalog
         session.trigger_depth += 1
         try:
             returned: Row | None = session.nested(
                 rows, lambda: session.frontend("sql").fire(table, trigger, operation, new, old), is_enclosed=True)
-            return returned
         finally:
             session.trigger_depth -= 1
+        if rows.catalog is not catalog and not (trigger.is_after or trigger.for_statement):
+            now = rows.catalog.get(table.id)
+            if not isinstance(now, Table) or (now.columns, now.indexes) != (table.columns, table.indexes):
+                raise ObjectInUse(f'trigger "{trigger.name}" cannot alter or drop table "{table.name}" because it is '
+                                  "being used by active queries in this session", table=table.name)
+        return returned
 
     def call(self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
              ) -> Any:

@@ -104,7 +104,8 @@ class TableRules(RowRules):
 
     def _operation(self, event: Event, positions: tuple[int, ...]) -> Operation:
         layout, table = self.layout, self.table
-        triggers = [trigger for trigger in layout.triggers if self._fires_triggers and trigger.is_for(event, positions)]
+        assigned = self._assigned(positions)
+        triggers = [trigger for trigger in layout.triggers if self._fires_triggers and trigger.is_for(event, assigned)]
         for_rows = [trigger for trigger in triggers if not trigger.trigger.for_statement]
         before = [trigger for trigger in for_rows if not trigger.trigger.is_after]
         is_whole = event != "UPDATE" or bool(before) or layout.collection is not None
@@ -134,6 +135,15 @@ class TableRules(RowRules):
             children=[] if event == "INSERT" else [key for key in self.children if changing(key.parent_positions)],
             after_row=[trigger for trigger in for_rows if trigger.trigger.is_after],
             for_statement=[(trigger, event) for trigger in triggers if trigger.trigger.for_statement]))
+
+    def _assigned(self, positions: tuple[int, ...]) -> set[int]:
+        """The columns that an update assigns, for UPDATE OF. As in PostgreSQL, these include the generated columns that
+        depend on them, and all generated columns if a trigger BEFORE the update may change the row."""
+        assigned = set(positions)
+        may_change = any(item.trigger.on_update and not item.trigger.is_after for item in self.layout.triggers)
+        return assigned | {position for position, column in enumerate(self.table.columns) if column.generated and (
+            may_change or any(self.layout.positions[number] in assigned
+                              for number in columns_of(column.generated.bound)))}
 
     # ---------------------------------------------------------------- unique keys
 

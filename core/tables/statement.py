@@ -43,6 +43,11 @@ class RowStatement:
             writer = self._writers[table] = TableWriter(rules, self.rows, self._unfinished)
         return writer
 
+    def unfinished_for(self, table: int) -> Unfinished:
+        """Lets a change of the table that has a writer of its own leave its checks and triggers to finish()."""
+        self.writer(table)
+        return self._unfinished
+
     def finish(self) -> None:
         """Completes postponed writes and runs all checks. UniqueViolation, ForeignKeyViolation, and the errors of
         cascades and triggers."""

@@ -3,6 +3,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeAlias
 
 from phantomdb.core._ext.rows.row_expressions import RowExpression
+from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core._ext.rows.write_rules import Operation
 from phantomdb.core._ext.storage.transaction import TransactionCore
 from phantomdb.core.catalog.sequences import SequenceStore
@@ -10,6 +11,9 @@ from phantomdb.core.tables.row_triggers import Routines
 from phantomdb.core.tables.rows import RowTransaction
 
 _Row: TypeAlias = tuple[Any, ...]
+
+def require_unchanged(writer: RowWriter, row_key: bytes, mark: int) -> int:
+    """Raises TriggeredDataChange if the row was written since the transaction's `mark`."""
 
 class RowChange:
     """Any thread may run one. `returned`: the positions of the stored columns that the expressions of `returning`
@@ -20,8 +24,10 @@ class RowChange:
     @property
     def takes_numbers(self) -> bool: ...
     def run(self, core: TransactionCore, rows: RowTransaction, source: Iterable[_Row], tail: _Row = (),
-            view_checks: tuple[tuple[str, Callable[[Sequence[Any]], object]], ...] = ()) -> int | list[_Row]:
-        """The number of changed rows, or the rows of RETURNING. Errors as of RowWriter."""
+            view_checks: tuple[tuple[str, Callable[[Sequence[Any]], object]], ...] = (),
+            unfinished: Unfinished | None = None) -> int | list[_Row]:
+        """The number of changed rows, or the rows of RETURNING. Errors as of RowWriter. `unfinished`: of a statement
+        with several changes, which the caller finishes."""
     def attempt(self, core: TransactionCore, rows: RowTransaction | None, source: list[_Row], tail: Sequence[Any],
                 is_raw: bool, routines: Routines | None) -> int | list[_Row]:
         """run() for a caller that repeats the statement after an error: it gives back the values of sequences then.

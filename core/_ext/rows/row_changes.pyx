@@ -11,16 +11,19 @@ follows, and then the record or None. ON CONFLICT and RETURNING are expressions 
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.tuple cimport PyTuple_GET_SIZE
-from libc.stdint cimport int64_t, uint32_t
+from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
+from ..storage.block cimport KIND_DELETE
+from ..storage.cursor cimport VersionRef
+from ..storage.hashing cimport key_hash
 from ..storage.status cimport raise_status
 from ..storage.transaction cimport TransactionCore
-from ..storage.write_set cimport write_set_mark
+from ..storage.write_set cimport write_set_get, write_set_mark
 from ..values.scalars cimport Buffer, buffer_free, buffer_init
 from .row_expressions cimport RowExpression
 from .row_format cimport RowValues, delete_sorted
-from .row_writer cimport ANY_ARBITER, NO_ARBITER, RowWriter, Work
+from .row_writer cimport ANY_ARBITER, NO_ARBITER, RowWriter, Unfinished, Work
 from .statement_end cimport finish
 from .write_rules cimport IndexRule, Operation
 
@@ -31,6 +34,21 @@ cdef enum:
 cdef inline tuple values_of(tuple expressions, list row):
     cdef RowExpression expression
     return tuple([expression.value(row) for expression in expressions])
+
+
+cpdef int require_unchanged(RowWriter writer, bytes row_key, uint64_t mark) except -1:
+    """Refuses to update a row that a trigger or function has written since `mark`: the new values were computed before
+    that, and would undo its change."""
+    cdef bytes key = writer.format.prefix + row_key
+    cdef const char *data = PyBytes_AS_STRING(key)
+    cdef size_t size = PyBytes_GET_SIZE(key)
+    cdef VersionRef version
+    cdef int status = write_set_get(writer.core.writes, data, size, key_hash(data, size), &version)
+    if status < 0:
+        raise_status(status)
+    if status and version.ts > mark and version.kind != KIND_DELETE:
+        raise writer.rules.changed_meanwhile()
+    return 0
 
 
 cdef class RowChange:
@@ -51,10 +69,12 @@ cdef class RowChange:
         self.takes_numbers = any(self.operation.rules.sequences)
         return 0
 
-    def run(self, TransactionCore core not None, rows not None, source, tuple tail=(), tuple view_checks=()):
+    def run(self, TransactionCore core not None, rows not None, source, tuple tail=(), tuple view_checks=(),
+            Unfinished unfinished=None):
         cdef RowWriter writer = RowWriter.__new__(RowWriter)
         writer.start(self.operation.rules, core, rows, self.numbers)
         writer.view_checks, writer.routines = view_checks, rows.routines
+        writer.unfinished = unfinished
         return self.run_with(writer, source, tail, False)
 
     def attempt(self, TransactionCore core not None, rows, list source not None, tail, bint is_raw, routines):
@@ -73,6 +93,7 @@ cdef class RowChange:
 
     cdef object run_with(self, RowWriter writer, object source, object tail, bint is_raw):
         cdef list results = None if self.returning is None else []
+        cdef bint is_whole_statement = writer.unfinished is None
         cdef size_t count
         cdef Work work
         for operation in self.operations:
@@ -82,7 +103,8 @@ cdef class RowChange:
             count = self.write(writer, source, tail, is_raw, results, &work)
         finally:
             writer.end(&work)
-        finish(writer)
+        if is_whole_statement:
+            finish(writer)
         return count if results is None else results
 
     cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
@@ -188,12 +210,16 @@ cdef class RowUpdate(RowChange):
     cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
                           Work *work) except -1:
         cdef uint32_t width = self.operation.width
+        cdef uint64_t mark = work.mark
         cdef Py_ssize_t count = 0
         cdef tuple row
         for row in source:
             require_stored(row, width)
-            if writer.read_row(row[width], row[width + 1], work) and writer.update_row(
-                    self.operation, row[width], row, True, work):
+            if not writer.read_row(row[width], row[width + 1], work):
+                continue
+            if work.is_disturbed:
+                require_unchanged(writer, row[width], mark)
+            if writer.update_row(self.operation, row[width], row, True, work):
                 count += 1
                 if results is not None:
                     self.give(writer, &work.now, row, 0, tail, results)

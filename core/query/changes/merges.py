@@ -4,8 +4,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from phantomdb.core._ext.rows.row_changes import require_unchanged
 from phantomdb.core._ext.rows.row_expressions import RowExpression, computed_rows
-from phantomdb.core._ext.rows.row_writer import RowWriter
+from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core._ext.rows.statement_end import finish
 from phantomdb.core.query.errors import CardinalityViolation
 
@@ -30,12 +31,12 @@ class RowMerge:
         self._rules, self._clauses = rules, clauses
 
     def run(self, core: TransactionCore, rows: RowTransaction, source: Iterable[tuple[Any, ...]],
-            tail: tuple[Any, ...], _view_checks: object) -> int:
-        """Returns the number of changed rows."""
-        writer = RowWriter(self._rules, core, rows, rows.sequences, None)
+            tail: tuple[Any, ...], _view_checks: object, unfinished: Unfinished | None = None) -> int:
+        """Returns the number of changed rows. The arguments are those of RowChange.run()."""
+        writer = RowWriter(self._rules, core, rows, rows.sequences, unfinished)
         for announced in filter(None, [clause.operation for clause in self._clauses]):
             writer.announce(announced)
-        touched, count = set[bytes](), 0
+        touched, count, mark = set[bytes](), 0, core.mark()
         for row in source:
             row_key, whole = row[0], (*row, *tail)
             clause = next((clause for clause in self._clauses if clause.is_matched is (row_key is not None) and (
@@ -46,11 +47,14 @@ class RowMerge:
                 raise CardinalityViolation("MERGE command cannot affect row a second time",
                                            table=self._rules.table.name)
             values, = computed_rows((whole,), clause.values)
+            if operation.event == "UPDATE":
+                require_unchanged(writer, row_key, mark)
             if row_key is None:
                 count += writer.insert_one(operation, values) is not None
             elif writer.delete_one(operation, row_key) if operation.event == "DELETE" else writer.update_one(
                     operation, row_key, values, ()):
                 touched.add(row_key)
                 count += 1
-        finish(writer)
+        if unfinished is None:
+            finish(writer)
         return count

@@ -27,6 +27,7 @@ from phantomdb.core.tables.rows import DEFAULT
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_changes import RowChange
+    from phantomdb.core._ext.rows.row_writer import Unfinished
     from phantomdb.core.query.changes.merges import RowMerge
     from phantomdb.core.tables.reach import Reach
     from phantomdb.core.tables.rows import RowTransaction
@@ -69,9 +70,9 @@ class ChangeProgram:
     types: tuple[Type, ...]
 
     def run(self, executor: Queries, rows: RowTransaction, parameters: Sequence[Any],
-            source: list[Row] | None = None) -> int | list[Row]:
+            source: list[Row] | None = None, unfinished: Unfinished | None = None) -> int | list[Row]:
         """Changes rows, and returns their number or the rows of RETURNING. `source`: the result of the query, if the
-        caller has it. After an error the caller rolls back to a mark."""
+        caller has it. `unfinished`: see RowChange.run(). After an error the caller rolls back to a mark."""
         tail = tuple(parameters)
         if self.subqueries:
             results = {id(query): executor.rows_of(query, rows, parameters) for query in self.subqueries}
@@ -84,7 +85,8 @@ class ChangeProgram:
             source_rows = (row for part in result.parts(PART_ROWS) for row in part)
         else:
             source_rows = executor.rows_of(self.query, rows, parameters) if source is None else source
-        return self.change.run(rows.transaction.core, rows, self.shaped(source_rows, tail), tail, self._checks(tail))
+        return self.change.run(rows.transaction.core, rows, self.shaped(source_rows, tail), tail, self._checks(tail),
+                               unfinished)
 
     def run_many(self, rows: RowTransaction, parameters: Sequence[Sequence[Any]]) -> int:
         """Runs an INSERT that `takes_many` for all rows of parameters as one statement."""

@@ -6,7 +6,7 @@
     2. the INSERT runs with these rows as VALUES in place of `moved`
 
 As in PostgreSQL, all steps see the tables as they were before the first one, so a table that one step changes and a
-later one reads is read in advance.
+later one reads is read in advance. The caller ends all changes together (execution.py).
 """
 from __future__ import annotations
 
