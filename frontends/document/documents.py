@@ -19,6 +19,7 @@ from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.rows.document_rows import COUNT, ROWS
 from phantomdb.core._ext.rows.document_scan import DocumentScan
 from phantomdb.core._ext.rows.matcher import Matcher
+from phantomdb.core._ext.rows.row_changes import require_unchanged
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import PhantomError
@@ -147,6 +148,10 @@ class Documents:
         """Replaces a document by another with the same _id; False: they are equal."""
         raise NotImplementedError
 
+    def as_stored(self, document: Document) -> Document:
+        """What insert() or replace() has just stored for `document`, with what defaults and triggers have added."""
+        return document
+
     def remove(self, match: Match) -> bool:
         """False: a trigger has kept it."""
         raise NotImplementedError
@@ -203,6 +208,8 @@ class RowDocuments(Documents):
         self._statement = RowStatement(rows)
         self._writer: TableWriter | None = None
         self._written: list[Document] = []                   # since the last finish()
+        self._last_row: Row | None = None                    # that insert() or replace() has stored
+        self._mark = 0                                       # of the transaction before the writer's first change
 
     def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
         self._keep_time(filter_)
@@ -247,13 +254,14 @@ class RowDocuments(Documents):
         if self._writer is None:
             self._writer = self._statement.writer(self.table.table.id)
             self._writer.validates = False                   # insert() and replace() validate, if asked to
+            self._mark = self.mark()
         return self._writer
 
     def insert(self, document: Mapping[str, Any], *, validates: bool = True) -> Any:
         added: Document = {ID: document[ID], **document} if ID in document else self.table.with_id(document)
         self.validate(added, validates)
         with translated(self.table, added):
-            row = self.writer.insert(self.table.row(added, None))
+            row = self._last_row = self.writer.insert(self.table.row(added, None))
         if row is None:
             raise RowNotWanted(table=self.table.table.name)
         self.changed_count += 1
@@ -265,11 +273,18 @@ class RowDocuments(Documents):
             return False
         self.validate(document, validates, match.document)
         with translated(self.table, document):
-            if self.writer.update(match.row_key, row, self.table.row(document, row)) is None:
-                return False                                 # a trigger has kept the old row
+            require_unchanged(self.writer, match.row_key, self._mark)
+            self._last_row = self.writer.update(match.row_key, row, self.table.row(document, row))
+        if self._last_row is None:
+            return False                                     # a trigger has kept the old row
         self._written = [document, *self._written[:1]]
         self.changed_count += 1
         return True
+
+    def as_stored(self, document: Document) -> Document:
+        if self._last_row is None or self.table.table.is_flexible:
+            return document
+        return values.decode(self.table.encoded(self.writer.last_key, self._last_row))
 
     def remove(self, match: Match) -> bool:
         row = self._row(match)

@@ -100,21 +100,23 @@ class Update:
             changed = self.update.apply(match.document, match.position)
             if self.update.gives_all:
                 changed = documents.table.with_key_of(match.document, changed)
-            outcome.modified += documents.replace(match, changed, validates=self.validates)
+            is_modified = documents.replace(match, changed, validates=self.validates)
+            outcome.modified += is_modified
             outcome.matched += 1
             if not self.is_many:
-                self._give(outcome, match.document, changed, match)
+                self._give(outcome, documents, changed if is_modified else None, match)
                 break
         if not outcome.matched and self.creates:
             document = documents.table.with_id(self.update.insert(self.filter))
             outcome.upserted = documents.insert(document, validates=self.validates)
-            self._give(outcome, None, document, None)
+            self._give(outcome, documents, document, None)
         return outcome
 
-    def _give(self, outcome: Outcome, old: Document | None, new: Document, match: Match | None) -> None:
+    def _give(self, outcome: Outcome, documents: Documents, written: Document | None, match: Match | None) -> None:
         if self.gives_new is None:
             return
-        outcome.document = document = new if self.gives_new else old
+        old = None if match is None else match.document
+        outcome.document = document = documents.as_stored(written) if self.gives_new and written is not None else old
         if document is not None and self.projection is not None:
             outcome.document = self.projection.apply(document, -1 if match is None else match.position)
 

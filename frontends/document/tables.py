@@ -289,6 +289,13 @@ class SqlTable(DocumentTable):
         if not isinstance(key, dict) or key.keys() != set(names) or any(
                 stored.setdefault(name, value) != value for name, value in key.items()):
             raise InvalidIdField(f'the _id of table "{self.table.name}" is its primary key: {", ".join(names)}')
+        target = self.table.columns[self._key_positions[0]].type
+        if isinstance(identity, ObjectId):
+            try:
+                _assigned(names[0], key[names[0]], target)
+            except TypeMismatch:                             # by this error a client knows to leave its own _id out
+                raise InvalidIdField(f'the _id of table "{self.table.name}" is its column "{names[0]}" of type '
+                                     f"{target}, and cannot be an ObjectId") from None
 
     def key(self, identity: Any) -> bytes | None:
         value: Any = _document.decode(values.encode(identity))
