@@ -50,6 +50,9 @@ class DiskLog:
         self.db = phantomdb.open("/db", file_system=self.disk, **OPTIONS)
         self.log = StoreLog(self.db.store)
 
+    def lacks_what_it_had(self) -> bool:
+        return False
+
     # ---- cluster.log.Log -------------------------------------------------------------------------
 
     start = property(lambda self: self.log.start)

@@ -110,7 +110,8 @@ def test_a_leader_that_differs_hands_over_and_is_rebuilt(nodes: list[Nearby], db
 
 def test_a_node_that_cannot_read_its_table_is_rebuilt(nodes: list[Nearby], db: Any, tmp_path: Path) -> None:
     db.kv.put(b"key 0200", b"right again")
-    eventually(lambda: are_equal(nodes[0], 3))
+    eventually(lambda: nodes[2].home.database.kv.get(b"key 0200") == b"right again")
+    nodes[2].home.database.flush()
     nodes[2].close()
     table = max((tmp_path / "3").glob("*.table"), key=lambda file: file.stat().st_size)
     with table.open("r+b") as file:

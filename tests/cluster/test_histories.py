@@ -4,7 +4,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from histories import Contents, Transaction, Workload, problems
+from isolation_checker import Contents, Transaction, Workload, problems
 from servers import Server
 
 LEVELS = ("serializable", "snapshot", "read committed")

@@ -9,7 +9,7 @@ from random import Random
 
 import httpx
 import pytest
-from histories import Workload
+from isolation_checker import Workload
 from hosts import PEER_PORT, SWITCH, Host, Network, inside
 from servers import eventually
 

@@ -6,13 +6,14 @@ from disk_log import PREFIX, DiskLog
 
 from phantomdb.cluster.log import State
 from phantomdb.cluster.members import Members
-from phantomdb.testing import group
+from phantomdb.testing import faults, group
 from phantomdb.testing.simulation import Simulation
 
 
 @pytest.fixture(autouse=True)
 def _real_logs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(group, "MemoryLog", DiskLog)
+    monkeypatch.setattr(faults.Faults, "put_back", lambda _: None)       # test_outdated_folders.py has real copies
 
 
 def run(seed: int, seconds: float = 2.0) -> None:

@@ -7,7 +7,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from histories import Workload
+from isolation_checker import Workload
 from released import Release
 from servers import Server, are_equal, eventually, status
 

@@ -110,7 +110,7 @@ def test_own_writes_come_first(house: House) -> None:
         reader = whole(house, layout)
         writer = made.writer(table)
         writer.insert((100, 1, "new"))
-        writer.delete(layout.keys.encode((1,)), (1, 1, "n1"))
+        writer.delete(layout.keys.encode((1,)))
         for row_key, row in list(made.rows.scan(layout)):
             if row[0] == 4:
                 writer.update(row_key, row, (4, 2, row[2]))

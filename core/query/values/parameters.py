@@ -28,6 +28,9 @@ def own_values(parameters: Parameters) -> Parameters:
             return {name: own_value(value) for name, value in parameters.items()}
         return parameters if _OWN.issuperset(map(type, parameters)) else [own_value(value) for value in parameters]
     except RecursionError:
+        if any(isinstance(value, Mapping) for value in (
+                parameters.values() if isinstance(parameters, Mapping) else parameters)):
+            return parameters                                # documents and GraphQL have their own limits of depth
         raise StatementTooComplex("a list is nested too deep for a parameter") from None
 
 

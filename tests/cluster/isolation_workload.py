@@ -1,7 +1,7 @@
-"""Clients that append to lists and claim names, and write down what they were told: python workload.py URL LEVELS.
+"""Clients that append to lists and claim names, and write down what they were told. Arguments: URL LEVELS.
 
-They work until the standard input ends. Each line of the output is a transaction as histories.py reads it, and the last
-one is what the database holds then. It uses only what every released version offers.
+They work until the standard input ends. Each line of the output is a transaction as isolation_checker.py reads it, and
+the last one is what the database holds then. It uses only what every released version offers.
 """
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Runs workload.py, and checks that its history keeps what each isolation level promises.
+"""Runs isolation_workload.py, and checks that its history keeps what each isolation level promises.
 
 Every value is appended once, so a list's final contents give the order of its versions, and a read names the version
 that it saw (the method of Elle, by Kingsbury and Alvaro). From that follows what must have happened before what:
@@ -140,7 +140,8 @@ class Workload:
                  python: Sequence[str] = (sys.executable,)) -> None:
         self._file, self._levels = file, levels
         with file.open("wb") as output:
-            self._process = subprocess.Popen([*python, Path(__file__).with_name("workload.py"), url, ",".join(levels)],
+            program = Path(__file__).with_name("isolation_workload.py")
+            self._process = subprocess.Popen([*python, program, url, ",".join(levels)],
                                              stdin=subprocess.PIPE, stdout=output)
         self.goes_on()
 
