@@ -304,7 +304,9 @@ class ExpressionBinder(BaseExpressionBinder):
         return self.builder.array(items, body.get("location"))
 
     def _case(self, body: Node) -> plan.Expression:
-        subject, branches, compared = None if "arg" not in body else self.bind(body["arg"]), [], []
+        subject = self.bind(body["arg"]) if "arg" in body else None
+        branches: list[tuple[plan.Expression, plan.Expression]] = []
+        compared = []
         for item in body["args"]:
             branch = item["CaseWhen"]
             if subject is None:
