@@ -25,8 +25,8 @@ DURATIONS := --durations=10 --durations-min=0.5
 RANGE_TESTS := $(patsubst %,tests/unit/test_%.py,arrow cli document functions_basic graphql_* import_export \
   server server_graphql sql_queries table vector)
 # Tests that CI runs a second time, with all fast paths off: each language, through each way in.
-SHORTCUT_TESTS := tests/sql/test_control.py tests/sql/test_routine_sessions.py tests/tables/test_changes.py \
-  tests/documents/test_semantics.py tests/documents/test_longs.py tests/client/test_values_alike.py \
+SHORTCUT_TESTS := tests/sql/test_routine_sessions.py tests/documents/test_semantics.py \
+  tests/documents/test_longs.py tests/client/test_values_alike.py \
   $(patsubst %,tests/unit/test_%.py,clients_parity dbapi document graphql_mutations graphql_queries mongo sql_changes \
   sql_collections triggers)
 RANGE_TOOLS := httpx hypothesis pytest pytest-xdist

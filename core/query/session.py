@@ -151,7 +151,8 @@ class Session(SessionState):
         """Checks deferred constraints before a joined transaction commits. IntegrityViolation."""
         if self.rows is not None:
             self._check_deferred(self.rows)
-            self._drop_temporary(self.rows)                  # this session ends with the transaction
+            if self._temporary.are_used:                     # this session ends with the transaction
+                self._drop_temporary(self.rows)
 
     def leave(self) -> list[BuildIndex]:
         """Ends this session after its joined transaction has ended. Returns the indexes to build() after a commit."""

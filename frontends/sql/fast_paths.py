@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.query import plan
 from phantomdb.core.query.fast.queries import FastQuery
@@ -29,7 +29,7 @@ def obstacle_in(statement: plan.Statement) -> Reason:
     return "sql_parameter_types"
 
 
-def obstacle_to_run(session: Session, bound: BoundStatement, key: tuple[object, ...] | None, parameters: Parameters
+def obstacle_to_run(session: Session, bound: BoundStatement, key: tuple[Any, ...] | None, parameters: Parameters
                     ) -> Reason | None:
     """Why the next such call cannot take a fast path; None: it can. `key`: its fast_key, if it is the whole text."""
     if bound.fast is None:

@@ -41,9 +41,10 @@ class Transaction(Source):
                     beside: Connection | None = None) -> None:
         """`turn` and `holds` are those of turns.py. `beside` has the session of the thread or task. If that still has
         its locks after the begin, a change of the leader ends both, so the transaction cannot outlive them."""
-        connection = self.own()
+        connection = self.connection or self.own()
         try:
-            answer = await connection.call("begin", isolation, turn, *((True,) if holds else ()))
+            answer = await (connection.call("begin", isolation, turn, True) if holds else
+                            connection.call("begin", isolation, turn))
             if beside is not None and (beside.session.holds_state or beside.session.is_lost):
                 await beside.require_state()
         except BaseException:
@@ -54,7 +55,6 @@ class Transaction(Source):
     async def commit(self) -> int:
         connection = self.own()
         timestamp: int = await self._end(connection, connection.call, "commit")
-        self.commit_timestamp = timestamp
         return timestamp
 
     async def rollback(self, error: BaseException | None = None) -> None:
@@ -69,7 +69,10 @@ class Transaction(Source):
 
     def end(self, error: BaseException | None) -> Coroutine[Any, Any, object]:
         """At the end of a `with` block."""
-        return self.commit() if error is None and self.connection is not None else self.rollback(error)
+        connection = self.connection
+        if error is None and connection is not None:
+            return self._end(connection, connection.call, "commit")
+        return self.rollback(error)
 
     async def _end(self, connection: Connection, call: Operation, name: str) -> Any:
         """If the server may still have the transaction afterwards, the connection is closed, which ends it there. That
@@ -84,7 +87,8 @@ class Transaction(Source):
         finally:
             connection.session.transaction = NONE
             self._release(connection)
-        return Done.value_of(answer)
+        timestamp = self.commit_timestamp = Done.value_of(answer)        # None after a rollback
+        return timestamp
 
     def abandon(self) -> None:
         """Leaves the rollback to the server."""

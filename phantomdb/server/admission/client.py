@@ -204,7 +204,9 @@ class Client:
 
     def set_in_transaction(self, is_inside: bool) -> None:
         """Counts the connection's own transaction. Raises Overloaded; the caller must then roll it back."""
-        if is_inside:
+        if (holders := self.limits.transactions.holders) is not None:
+            (holders.add if is_inside else holders.discard)(self)
+        elif is_inside:
             if self._transaction is None:
                 self._transaction = self.open_transaction()
         elif self._transaction is not None:

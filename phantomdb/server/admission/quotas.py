@@ -24,6 +24,10 @@ class Capacity:
     def __len__(self) -> int:
         return self.readers + self.writers
 
+    @property
+    def has_limit(self) -> bool:
+        return self.limit is not None or self._readers_max is not None
+
     def has_room(self, is_reader: bool) -> bool:
         if is_reader and self._readers_max is not None and self.readers >= self._readers_max:
             return False
@@ -43,9 +47,11 @@ class Quota:
     def __init__(self, capacity: Capacity, what: str, option: str) -> None:
         self._capacity, self._what, self._option = capacity, what, option
         self._mutex = threading.Lock()
+        # Where nobody can be refused, a holder may count itself here instead of taking a place, which needs the mutex.
+        self.holders: set[object] | None = None if capacity.has_limit else set()
 
     def __len__(self) -> int:
-        return len(self._capacity)
+        return len(self._capacity) + len(self.holders or ())
 
     def take(self, is_reader: bool) -> Place:
         """Raises Overloaded."""

@@ -96,6 +96,8 @@ class Calls(SessionCalls):
         self._texts: dict[str, int] = {}                     # statements that the client may name by a number
         self._by_number: list[str] = []
         self._columns: dict[int, tuple[Any, Any]] = {}       # of their results, as the client knows them
+        self._types: object = None                           # of the last result whose columns were sent
+        self._wire_types: list[list[Any]] = []
         self._results: dict[int, Iterator[Any]] = {}         # unfetched pages, by number
         self._streams: dict[int, Stream] = {}
         self._snapshots: dict[int, Snapshot] = {}
@@ -123,7 +125,7 @@ class Calls(SessionCalls):
             shortcuts = self.session.engine.shortcuts
             if name in _MISSED:
                 shortcuts.missed(_MISSED[name])
-        self.generation_checked = generation
+        self.generation_checked, self._is_inner_used = generation, True
         for session in (self._session, self._inner):
             if session is not None:
                 session.within = self._interruption
@@ -270,29 +272,26 @@ class Calls(SessionCalls):
             number = self._texts[text] = len(self._by_number)
             self._by_number.append(text)
         if number is not None:
-            self._columns.pop(number, None)
-            self._client_has_columns(number, parameters, result)
+            self._note_columns(number, parameters, result)
         return self._answered(result, number)
 
     def call_run(self, number: int, parameters: Any) -> Answer:
         """Run an earlier statement again, by its number."""
         result = self._frontend("sql").execute(self._by_number[number], parameters)
+        if self._columns.get(number) == (result.names, result.types):
+            self._quick.learn(number, self._by_number[number], parameters)
+            return self._answered(result, has_columns=False)
         answer = self._answered(result)
-        if self._client_has_columns(number, parameters, result):
-            answer.names = answer.types = None
+        self._note_columns(number, parameters, result)
         return answer
 
-    def _client_has_columns(self, number: int, parameters: Any, result: Result) -> bool:
-        """Whether the client already has the columns of a statement that has run; if not, this answer sends them. Also
-        registers the statement for the quick path."""
+    def _note_columns(self, number: int, parameters: Any, result: Result) -> None:
+        """Called when an answer sends the columns of a statement. Also registers the statement for the quick path."""
         columns = result.names, result.types
-        is_known = self._columns.get(number) == columns
-        if not is_known:
-            self._columns[number] = columns
-            self._peer.quick.forget()                        # with other parameters it may have other columns
-        if type(parameters) is list:
-            self._quick.learn(number, self._by_number[number], parameters)
-        return is_known
+        if self._columns.get(number, columns) != columns:
+            self._peer.quick.forget()                        # with other parameters it has other columns
+        self._columns[number] = columns
+        self._quick.learn(number, self._by_number[number], parameters)
 
     def call_many(self, text: str, rows: list[Any]) -> Answer:
         return Done(self._frontend("sql").execute_many(text, rows))
@@ -310,7 +309,7 @@ class Calls(SessionCalls):
                 return self._by_name[name](*arguments)
         raise InvalidArgument(f"an uploaded call is one of {', '.join(_IN_BULK)}")
 
-    def _answered(self, result: Result, number: int | None = None) -> Rows:
+    def _answered(self, result: Result, number: int | None = None, *, has_columns: bool = True) -> Rows:
         notices = list(self._frontend("sql").notices)
         session = self.session
         answer = Rows(None, None, None, result.tag, result.row_count, None, notices, self.state, number)
@@ -326,7 +325,10 @@ class Calls(SessionCalls):
             if pages is not None and len(result) > len(answer.rows):
                 answer.rest = self._keep(pages)
             answer.row_count = result.row_count
-        answer.names, answer.types = list(result.names), [type_to_wire(type_) for type_ in result.types]
+        if has_columns:
+            if result.types is not self._types:              # statements that share a plan share this tuple
+                self._types, self._wire_types = result.types, [type_to_wire(type_) for type_ in result.types]
+            answer.names, answer.types = list(result.names), self._wire_types
         return answer
 
     def call_isolation(self, level: str) -> Answer:

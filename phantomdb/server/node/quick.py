@@ -9,7 +9,6 @@ ends in an error is left to the pool: the function here then returns None or rai
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -17,7 +16,7 @@ from phantomdb.core._ext.rows.document_rows import STALE
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement, RangeRead
 from phantomdb.protocol._ext.quick_changes import QuickChanges
-from phantomdb.protocol.answers import Answer, Done, Rows, Wire
+from phantomdb.protocol.answers import Done, Rows, Wire
 from phantomdb.protocol.values import codec
 from phantomdb.server.node.changes import run_deferred
 from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
@@ -63,8 +62,10 @@ class QuickCalls:
             inner is None or (inner.scope == session.scope and inner.only_executor is None)) and not (
             transaction and transaction.is_holding)          # its statements may wait for locks
 
-    def learn(self, number: int, text: str, parameters: list[Any]) -> None:
+    def learn(self, number: int, text: str, parameters: object) -> None:
         """Register a statement that has run, so that next time it may take the quick path."""
+        if type(parameters) is not list:
+            return
         fast: FastStatement | None = self._calls.sql.known(text, parameters)
         classes = None if fast is None or fast.is_exact else tuple(map(type, parameters))
         if type(fast) is FastRead:
@@ -111,7 +112,10 @@ class QuickCalls:
             if text == "BEGIN" and session.in_transaction:
                 session.rollback()
             raise
-        self.settle()
+        if text == "BEGIN":                                  # it changes nothing else
+            self._answers.is_inside, self._answers.state = True, self._calls.state
+        else:
+            self.settle()
         return Rows(None, None, None, result.tag, result.row_count, notices=list(self._calls.sql.notices),
                     state=self._answers.state).wire()
 
@@ -131,14 +135,16 @@ class QuickCalls:
         if turn is not None or holds or self._answers.is_inside:
             return None
         self._calls.client.set_in_transaction(True)          # as in _control()
-        return self._settled(lambda: self._calls.call_begin(isolation))
+        answer, inner = self._calls.call_begin(isolation), self._calls.inner
+        self._answers.is_inside, self._answers.is_ready = True, inner is not None and inner.scope == self._scope
+        return Done.status, answer.value
 
     def _commit(self, _number: Any) -> Wire | None:
         """Commits only a transaction that has changed nothing."""
-        return None if self._has_changed() else self._settled(self._calls.call_commit)
+        return None if self._has_changed() else self._ended(self._calls.call_commit())
 
     def _rollback(self, _number: Any) -> Wire | None:
-        return None if self._has_changed() else self._settled(self._calls.call_rollback)
+        return None if self._has_changed() else self._ended(self._calls.call_rollback())
 
     def _mark(self, _number: Any) -> Wire | None:
         return None if self._calls.inner is None else self._calls.call_mark().wire()
@@ -147,7 +153,8 @@ class QuickCalls:
         transaction = self._calls.transaction
         return transaction is None or transaction.core.write_count > 0
 
-    def _settled(self, call: Callable[[], Answer]) -> Wire:
-        answer = call()
-        self.settle()
-        return answer.wire()
+    def _ended(self, answer: Done) -> Wire:
+        """The part of settle() that the end of a transaction by a call can change."""
+        is_inside = self._answers.is_inside = self._calls.session.rows is not None
+        self._calls.client.set_in_transaction(is_inside)
+        return Done.status, answer.value

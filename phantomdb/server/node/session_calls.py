@@ -31,6 +31,8 @@ class SessionCalls(FileCalls):
         self.database, self.client = database, client
         self._session: Session | None = None
         self._inner: Session | None = None                   # of the last transaction
+        # The quick path leaves nothing in a session but sequence values, so the next transaction may have the same one.
+        self._is_inner_used = False                          # by the general path
         self._savepoints: list[Savepoint] = []               # of that one, by their marks from 1
         self.sql: Any = None
         self._version = 1                                    # of the protocol, as hello has agreed
@@ -90,7 +92,7 @@ class SessionCalls(FileCalls):
                                     ) from None
             raise
 
-    def call_begin(self, isolation: str = "serializable", turn: int | None = None, holds: bool = False) -> Answer:
+    def call_begin(self, isolation: str = "serializable", turn: int | None = None, holds: bool = False) -> Done:
         """`turn` is an advisory lock that the transaction takes before it reads anything. With `holds`, others cannot
         change what it has read until it ends. A reader gets neither: it meets no conflicts, and must hold up no one."""
         session = self.session
@@ -99,9 +101,11 @@ class SessionCalls(FileCalls):
         if self.transaction is not None:
             raise InvalidArgument("this connection already has a transaction; end it first")
         transaction = self.database.transaction(isolation=isolation)         # type: ignore[arg-type]
-        self._inner = self.database.session(session.name, session.user, session.role)
-        self._inner.within = self._interruption              # while it waits for its turn
-        transaction.use(self._inner)
+        inner = self._inner
+        if inner is None or self._is_inner_used or inner.sequence_values:
+            inner = self._inner = self.database.session(session.name, session.user, session.role)
+        inner.within, self._is_inner_used = self._interruption, turn is not None     # it may wait for its turn
+        transaction.use(inner)
         self.transaction, self._savepoints = transaction, []
         if turn is not None and session.may_write:           # a reader meets no conflict, and may take no lock
             try:
@@ -111,15 +115,15 @@ class SessionCalls(FileCalls):
                 raise
         if holds:
             transaction._begin_holding()
-        return Done(transaction.snapshot_timestamp)
+        return Done(transaction.core.snapshot_timestamp)
 
-    def call_commit(self) -> Answer:
+    def call_commit(self) -> Done:
         transaction, self.transaction = self._open(), None
-        if self.receipts is not None:
+        if self.receipts is not None and transaction.core.write_count:
             self.receipts.take(transaction, is_all=False)
         return Done(transaction.commit())
 
-    def call_rollback(self) -> Answer:
+    def call_rollback(self) -> Done:
         transaction, self.transaction = self.transaction, None
         if transaction is not None:
             transaction.rollback()
