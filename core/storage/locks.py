@@ -27,6 +27,8 @@ from phantomdb.core.stopping import check, thread, waiting
 
 KEY_TEXT_BYTES = 64
 CHECK_S = 0.1                                # interval at which a waiter checks whether it should stop
+LONGEST_CHECK_S = 0.5                        # in a crowd, whose checks would take the processor from the holder
+CHECKS_PER_S = 500                           # of all waiters together, up to that interval
 
 
 class LockOwner(Protocol):
@@ -141,7 +143,8 @@ class LockTable:
                         f"{_key_text(lock.key)}; run the transaction again")
                     break
                 check()
-                waiter.condition.wait(min(left, threading.TIMEOUT_MAX if thread.check is None else CHECK_S))
+                pause_s = min(max(CHECK_S, len(self._waiting) / CHECKS_PER_S), LONGEST_CHECK_S)
+                waiter.condition.wait(min(left, threading.TIMEOUT_MAX if thread.check is None else pause_s))
         finally:                                # also if Ctrl-C ends the wait
             if not waiter.granted:
                 self._leave_queue(waiter)
