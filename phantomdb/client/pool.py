@@ -9,7 +9,7 @@ import weakref
 from collections import deque
 
 from phantomdb.client import pages
-from phantomdb.client.connection import CALLING, IDLE, PAUSE_S, Connection
+from phantomdb.client.connection import CALLING, GO_ON_TIMEOUT_S, IDLE, LONGEST_PAUSE_S, PAUSE_S, Connection
 from phantomdb.client.dialing import Dialer, is_out_of_files
 from phantomdb.client.servers import FolderServer
 from phantomdb.client.turns import Turns
@@ -28,6 +28,7 @@ class Pool:
     def __init__(self, target: Target, driver: Driver) -> None:
         self.target, self.driver, self._dialer = target, driver, Dialer(target)
         self.is_closed = False
+        self._has_connected = False
         self.tables: set[str] = set()                        # names known to be tables, not collections
         self.turns = Turns()
         self._idle: deque[Connection] = deque()
@@ -63,16 +64,20 @@ class Pool:
         return connection
 
     async def _open(self, connection: Connection) -> None:
-        """A dying server may still accept a connection; then another server is found or started."""
-        deadline_s = time.monotonic() + (FIRST_TIMEOUT_S if self.target.is_folder or self._dialer.is_cluster else 0.0)
+        """A server that has answered before is waited for, as in a call. A dying server of a folder may still accept a
+        connection; then another is found or started."""
+        timeout_s = GO_ON_TIMEOUT_S if self._has_connected else FIRST_TIMEOUT_S if self.target.is_folder else 0.0
+        deadline_s, pause_s = time.monotonic() + timeout_s, PAUSE_S
         while True:
             try:
                 await connection.open()
+                self._has_connected = True
                 return
             except ConnectionLost as error:
                 if time.monotonic() >= deadline_s or is_out_of_files(error):
                     raise
-            await self.driver.sleep(PAUSE_S)
+            await self.driver.sleep(pause_s)
+            pause_s = min(2 * pause_s, LONGEST_PAUSE_S)
 
     def give_back(self, connection: Connection) -> None:
         """The next caller gets the connection if it holds nothing. Otherwise it ends, after its unread results."""

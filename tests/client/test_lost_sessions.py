@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import closing, suppress
+from typing import Any
 
 import pytest
 import sqlalchemy as sa
@@ -13,6 +14,7 @@ import phantomdb
 import phantomdb.aio
 from phantomdb import dbapi
 from phantomdb.client import connection
+from phantomdb.client.dialing import Dialer
 from phantomdb.client.errors import AnswerLost, CommitUnknown, ConnectionLost, TransactionLost
 from phantomdb.client.texts import may_write
 
@@ -171,3 +173,28 @@ def test_an_earlier_transaction_is_not_replayed(served: Served) -> None:
         link.commit()
     engine.dispose()
     assert served.database.sql("SELECT n FROM item").scalar() == 1
+
+
+@pytest.mark.parametrize("is_awaited", [False, True])
+def test_a_new_session_waits_for_a_server_that_is_away(served: Served, relay: Relay, is_awaited: bool,
+                                                       monkeypatch: pytest.MonkeyPatch) -> None:
+    dial, refusals = Dialer.dial, [ConnectionLost(), ConnectionLost()]
+
+    async def refused_twice(*arguments: Any) -> Any:
+        if refusals:
+            raise refusals.pop()
+        return await dial(*arguments)
+
+    async def work() -> None:
+        async with phantomdb.aio.connect(relay.url) as db:
+            await db.sql("SELECT 1")                         # this task keeps the only connection
+            monkeypatch.setattr(Dialer, "dial", refused_twice)
+            await db.run(lambda txn: txn.sql("INSERT INTO item VALUES (1, 0)"))
+
+    if is_awaited:
+        asyncio.run(work())
+    else:
+        with phantomdb.connect(relay.url) as db:
+            monkeypatch.setattr(Dialer, "dial", refused_twice)
+            db.run(lambda txn: txn.sql("INSERT INTO item VALUES (1, 0)"))
+    assert served.ids() == [1] and not refusals
