@@ -1,6 +1,7 @@
 """The counters of slower ways, the line of EXPLAIN, and the switch that turns all fast paths off."""
 from __future__ import annotations
 
+import asyncio
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -8,12 +9,14 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any, get_args
 
+import httpx
 import pytest
 from relays import Served
 
 import phantomdb
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.shortcuts import SWITCH, Reason
+from phantomdb.server import application
 
 BY_KEY = "SELECT name FROM ware WHERE id = ?"
 
@@ -127,3 +130,15 @@ def test_an_unknown_value_of_the_switch_is_refused(tmp_path: Path, monkeypatch: 
 def test_the_manual_explains_every_reason() -> None:
     page = (Path(__file__).parent.parent / "docs" / "query.md").read_text(encoding="utf-8")
     assert [reason for reason in get_args(Reason) if f"`{reason}`" not in page] == []
+
+
+def test_metrics_have_the_counters(tmp_path: Path) -> None:
+    with phantomdb.open(tmp_path) as db:
+        filled(db).sql(BY_KEY + " FOR UPDATE", [1])
+        text = asyncio.run(metrics_of(application(db)))
+    assert 'phantomdb_slow_paths_total{reason="sql_row_locks"} 1.0' in text
+
+
+async def metrics_of(app: Any) -> str:
+    async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://localhost") as client:
+        return (await client.get("/metrics")).text
