@@ -17,7 +17,7 @@ from ..storage.scan cimport Row
 from ..storage.status cimport raise_status
 from ..storage.transaction cimport TransactionCore, TransactionKeySpace
 from ..values.key_tuple cimport KeyCodec
-from ..values.record cimport ValueBytes
+from ..values.record cimport FIELD_MISSING, Record, ValueBytes, record_get, record_open
 from ..values.scalars cimport Buffer, VALUE_INT, buffer_append, buffer_byte, buffer_free, buffer_init
 from .document_index cimport DocumentIndex, Entries, gather_entries
 from .row_format cimport ColumnIndex, RowFormat, RowValues, position_array, row_values_free, row_values_init
@@ -101,6 +101,24 @@ cdef class IndexRule:
         return 0
 
 
+cdef int only_field(RowFormat row_format, ColumnIndex columns) noexcept:
+    """The field of a record that has the one column; -1: there are several."""
+    cdef uint32_t i
+    for i in range(row_format.records.count if columns.codec.count == 1 else 0):
+        if row_format.record_positions[i] == columns.positions[0]:
+            return i
+    return -1
+
+
+cdef inline int read_field(RowFormat row_format, int field, const char *record, size_t size, ValueBytes *out) except -1:
+    cdef Record fields
+    checked(record_open(record, size, &fields))
+    out.data, out.size = NULL, 0
+    if checked(record_get(&fields, field, &out.data, &out.size)) == FIELD_MISSING:
+        out[0] = row_format.missing.items[field]
+    return 0
+
+
 cdef class ReferenceRule:
     """One foreign key, from both sides. Its subclass has parent_key(), parent_exists() and the records of what
     remains to be checked."""
@@ -170,7 +188,9 @@ cdef class ReferenceRule:
         cdef bint with_key = self.of_child is None or self.of_child.has_any(
             row_format.key_positions, 0 if row_format.has_hidden_key else row_format.keys.count)
         cdef bytes only = next(iter(parent_keys)) if len(parent_keys) == 1 else None
+        cdef int field = -1 if with_key else only_field(row_format, self.of_child)
         cdef const char *row_key
+        cdef ValueBytes *value
         cdef RowValues values
         cdef Buffer key
         cdef Row *row
@@ -181,8 +201,14 @@ cdef class ReferenceRule:
             rows.begin(core.engine, core, core.snapshot_ts, start, stop, None, False)
             while (row := rows.next()) != NULL:
                 row_key, key.size = rows.scan.buffer + row.key_offset + skipped, 0
-                checked(row_format.read(row_key, row.key_size - skipped, rows.scan.buffer + row.value_offset,
-                                        row.value_size, with_key, &values))
+                if field < 0:
+                    checked(row_format.read(row_key, row.key_size - skipped, rows.scan.buffer + row.value_offset,
+                                            row.value_size, with_key, &values))
+                else:
+                    value = &values.items[row_format.record_positions[field]]
+                    read_field(row_format, field, rows.scan.buffer + row.value_offset, row.value_size, value)
+                    if value.data == NULL:
+                        continue
                 if self.put_parent_key(&values, &key) == 1 and (only is None or (
                         key.size == PREFIX_BYTES + len(only) and memcmp(key.data + PREFIX_BYTES, <char *> only,
                                                                         len(only)) == 0)):

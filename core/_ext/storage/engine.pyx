@@ -26,7 +26,7 @@ from .hashing cimport key_hash
 from .limits cimport MAX_MEMTABLES, MAX_PARTITIONS, TIMESTAMP_LOGICAL_BITS
 from .log cimport log_append, log_close, log_current_segment, log_wait_durable
 from .memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_add_tombstone, memtable_defer_order,
-                        memtable_entry_bytes, memtable_insert, memtable_new, memtable_release)
+                        memtable_entry_bytes, memtable_insert, memtable_new, memtable_prefetch, memtable_release)
 from .owned_bytes cimport OwnedBytes
 from .platform cimport (add_u32, add_u64, coarse_unix_ms, commit_clock, condition_broadcast, condition_destroy,
                         condition_init, condition_wait_ms, full_fence, load_u32, load_u64, monotonic_ns,
@@ -50,6 +50,7 @@ DURABILITIES = {"none": DURABILITY_NONE, "interval": DURABILITY_INTERVAL, "commi
 
 cdef enum:
     DELAY_GRAIN_NS = 1000000         # back-pressure sleeps in steps of a millisecond, not for each put
+    AHEAD = 16                       # operations whose hash slots are loaded while an earlier one is inserted
     ENTRY_BYTES_MAX = 268435456      # of a replicated commit: a node handles it in one step, and is silent meanwhile
 
 
@@ -326,12 +327,20 @@ cdef class Engine:
         """Commit lock held, room made. Inserts the operations into the memtables."""
         cdef const char *p = payload
         cdef const char *end = payload + size
-        cdef Operation operation
+        cdef Operation operations[AHEAD]
+        cdef uint64_t hashes[AHEAD]
+        cdef Operation *operation
         cdef Memtable *active
+        cdef size_t read_count = 0, done_count = 0, at
         cdef uint32_t i
         cdef int status
-        while p != end:
-            p = operation_get(p, end, &operation)
+        while p != end or done_count < read_count:
+            while p != end and read_count - done_count < AHEAD:
+                at, read_count = read_count % AHEAD, read_count + 1
+                p = operation_get(p, end, &operations[at])
+                hashes[at], i = key_hash(operations[at].key, operations[at].key_size), operations[at].slot
+                memtable_prefetch(self.view.partitions[self.partition_of(i)].memtables[0], hashes[at])
+            operation, at, done_count = &operations[done_count % AHEAD], done_count % AHEAD, done_count + 1
             if operation.kind == KIND_RANGE_DELETE:
                 for i in range(self.partition_count):
                     if self._is_flushed(i, ts):
@@ -348,8 +357,7 @@ cdef class Engine:
                 active.first_value_file = min(active.first_value_file,
                                               (<const ValuePointer *> operation.value).file_number)
                 active.value_bytes += (<const ValuePointer *> operation.value).value_size
-            status = memtable_insert(active, operation.key, operation.key_size,
-                                     key_hash(operation.key, operation.key_size), ts, operation.kind,
+            status = memtable_insert(active, operation.key, operation.key_size, hashes[at], ts, operation.kind,
                                      operation.value, operation.value_size)
             if status < 0:
                 return status
