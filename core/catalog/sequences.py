@@ -64,7 +64,7 @@ class SequenceStore:
 
     def next(self, sequence: Sequence) -> int:
         """The next value (nextval). SequenceLimit; UndefinedTable: the sequence was dropped."""
-        return self._take(sequence, 1, BLOCK).start
+        return self._take(sequence, 1, BLOCK)
 
     def note(self, sequence: Sequence, value: int) -> None:
         """Records the value that a row got in the statement running on this thread, for currval() in its session."""
@@ -88,12 +88,13 @@ class SequenceStore:
     def next_row_ids(self, table: int, count: int = 1) -> range:
         """`count` consecutive ids for rows of a table without a primary key."""
         counter = self._store.term.part(self._counters).get(table) or self._counter(Sequence(table, 0, "row ids"))
-        return self._take(counter.sequence, count, ROW_ID_BLOCK)
+        first = self._take(counter.sequence, count, ROW_ID_BLOCK, counter)
+        return range(first, first + count)
 
     def new_id(self) -> int:
         """An id for an object of the catalog or an index. It was never given out before, not even to a transaction that
         was rolled back. SequenceLimit: all 4 billion are used up."""
-        return self._take(_OBJECT_IDS, 1, BLOCK).start
+        return self._take(_OBJECT_IDS, 1, BLOCK)
 
     def current(self, sequence: Sequence) -> tuple[int, bool]:
         """(last value, whether it was given out), as PostgreSQL shows a sequence; after a crash, the last value
@@ -138,9 +139,9 @@ class SequenceStore:
         counters = self._store.term.part(self._counters)
         return counters.get(sequence.id) or counters.setdefault(sequence.id, _Counter(sequence))
 
-    def _take(self, sequence: Sequence, count: int, block: int) -> range:
-        """`count` consecutive values; more than one only if the increment is 1."""
-        counter = self._counter(sequence)
+    def _take(self, sequence: Sequence, count: int, block: int, counter: _Counter | None = None) -> int:
+        """The first of `count` consecutive values; more than one only if the increment is 1."""
+        counter = counter or self._store.term.part(self._counters).get(sequence.id) or self._counter(sequence)
         with counter.lock:
             if counter.sequence is not sequence and counter.sequence != sequence:
                 if counter.left:                             # altered: the reserved values may be invalid now
@@ -152,7 +153,7 @@ class SequenceStore:
             counter.next += count * sequence.increment
             counter.left -= count
             counter.last = counter.next - sequence.increment
-            return range(first, first + count)
+            return first
 
     def _reserve(self, counter: _Counter, wanted: int, count: int) -> None:
         """Adds a block to the counter. The caller holds its lock."""

@@ -60,6 +60,17 @@ class QueryExecutor:
     def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
         """Runs a query. Pass the same `query` object each time: plans are cached by identity."""
         prepared = self.prepared.of(query, rows.catalog)
+        result = self._run(prepared, rows, parameters, tag)
+        return result_of(query.names, [column.type for column in query.columns], result, tag) \
+            if isinstance(result, list) else result
+
+    def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
+        """All rows of a query, read before the first change is made."""
+        result = self._run(self.prepared.of(query, rows.catalog), rows, parameters, "")
+        return result if isinstance(result, list) else result.fetchall()
+
+    def _run(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], tag: str
+             ) -> list[Row] | Result:
         result = self._by_rows(prepared, rows, parameters)
         if result is None:
             try:
@@ -68,11 +79,7 @@ class QueryExecutor:
                 result = self._exactly(prepared, rows, parameters)
                 if result is None:
                     raise
-        return result_of(query.names, [column.type for column in query.columns], result, tag)
-
-    def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
-        """All rows of a query, read before the first change is made."""
-        return self.query(query, rows, parameters, "").fetchall()
+        return result
 
     def _by_rows(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row] | None:
         """Runs the query in the row executor; None: use the vector executor. FeatureNotSupported: the session allows

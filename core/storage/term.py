@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from typing import Protocol, TypeVar, cast
+from typing import Protocol, TypeVar
 
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.locks import LockTable
@@ -50,7 +50,7 @@ class Term:
             with self._mutex:
                 self.require()
                 part = self._parts.setdefault(kind, kind())
-        return cast("P", part)
+        return part                                          # type: ignore[return-value]
 
     def watch(self, ended: Callable[[], object]) -> Callable[[], object]:
         """Has `ended` called when the term ends, or at once if it is over; returns the function that cancels this.

@@ -15,7 +15,7 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.query import plan
 from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import FeatureNotSupported
-from phantomdb.core.values import Type
+from phantomdb.core.values import BOOL, Type
 from phantomdb.frontends.sql.clauses import Clause
 from phantomdb.frontends.sql.parse import Node, location_of, names_of
 from phantomdb.frontends.sql.scope import Scope, Variables
@@ -135,8 +135,12 @@ class BaseExpressionBinder(ABC):
     def settled(self, node: Node) -> plan.Expression:
         return self.builder.settle(self.bind(node))
 
-    def condition(self, node: Node) -> plan.Expression:
-        return self.builder.condition(self.bind(node), self.clause.name, location_of(node))
+    def condition(self, node: Node, where: str = "") -> plan.Expression:
+        """`where`: the word that takes it, if not the clause."""
+        value = self.bind(node)
+        if value.type is BOOL:                               # a location takes a walk over the whole node
+            return value
+        return self.builder.condition(value, where or self.clause.name, location_of(node))
 
     def bind_all(self, nodes: Sequence[Node]) -> list[plan.Expression]:
         return [self.bind(node) for node in nodes]

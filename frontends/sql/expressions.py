@@ -150,7 +150,7 @@ class ExpressionBinder(BaseExpressionBinder):
     def _logic(self, body: Node) -> plan.Expression:
         """a AND b AND c as one call: a condition of a thousand parts must not be a thousand levels deep."""
         word = body["boolop"].removesuffix("_EXPR")
-        parts = [self.builder.condition(self.bind(item), word, location_of(item)) for item in body["args"]]
+        parts = [self.condition(item, word) for item in body["args"]]
         return self.builder.negate(parts[0]) if word == "NOT" else plan.Call(BOOL, word.lower(), tuple(parts))
 
     def _null_test(self, body: Node) -> plan.Expression:
@@ -310,7 +310,7 @@ class ExpressionBinder(BaseExpressionBinder):
         for item in body["args"]:
             branch = item["CaseWhen"]
             if subject is None:
-                condition = self.builder.condition(self.bind(branch["expr"]), "CASE WHEN", location_of(branch["expr"]))
+                condition = self.condition(branch["expr"], "CASE WHEN")
             else:
                 compared.append(self.bind(branch["expr"]))
                 condition = self.builder.compare("=", self.bind(body["arg"]) if branches else subject, compared[-1],

@@ -106,8 +106,8 @@ class Attempt:
         if self.trigger_depth >= MAX_DEPTH:
             raise NeedsSession
         self.trigger_depth += 1
-        returned: Row | None = cast("CallingSession", self.caller).frontend("sql").fire(
-            table, trigger, operation, new, old, self)
+        caller: CallingSession = self.caller                 # type: ignore[assignment]
+        returned: Row | None = caller.frontend("sql").fire(table, trigger, operation, new, old, self)
         self.trigger_depth -= 1
         return returned
 

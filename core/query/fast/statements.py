@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.rows.row_reader import STALE
@@ -303,7 +303,7 @@ class FastChange(FastStatement):
         if session.configuration is not None and session.configuration.chance is not None:
             return None                                      # after setseed() a second run would draw other numbers
         attempt = Attempt(session, self.catalog, core, rows)
-        token = context.enter(cast("context.StatementContext", attempt))
+        token = context.enter(attempt)                       # type: ignore[arg-type]
         try:
             return apply(core, parameters, rows, attempt)
         except AttributeError:                               # it has asked for more than an attempt has

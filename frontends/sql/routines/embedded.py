@@ -36,7 +36,7 @@ from phantomdb.frontends.sql.expressions import ExpressionBinder
 from phantomdb.frontends.sql.parse import CHANGES, Node, Statement, names_of
 from phantomdb.frontends.sql.plan_cache import BoundStatement
 from phantomdb.frontends.sql.routines.calls import bind_procedure
-from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, converted, held_value
+from phantomdb.frontends.sql.routines.frame import FOUND, Frame, Namespace, Target, converted, held_value
 from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.scope import Scope, Variables
@@ -44,6 +44,7 @@ from phantomdb.frontends.sql.subscripts import with_subscripts
 
 KEPT_PLANS = 4                           # of one statement: for other search paths, or records of other types
 _WHOLE, _IS_NULL = -1, -2                # instead of the position of a field
+_OF_STEP = FOUND, _IS_NULL               # holds the place of a parameter whose value a step gives
 _NO_TABLE = plan.Values((), ((),))
 _Input = tuple[int, int]                 # (slot, field)
 
@@ -55,7 +56,7 @@ class FrameVariables(Variables):
     def __init__(self, builder: Builder, frame: Frame, namespace: Namespace, statement: Statement) -> None:
         self._builder, self._frame, self._namespace, self._statement = builder, frame, namespace, statement
         self.conflict = namespace.conflict
-        self.inputs: list[_Input | None] = []                # None: the value of a step
+        self.inputs: list[_Input] = []
         self.types: dict[int, Type | None] = {}
 
     def find(self, names: Sequence[str]) -> Callable[[], plan.Expression] | None:
@@ -88,17 +89,16 @@ class FrameVariables(Variables):
     def _parameter(self, source: _Input, type_: Type) -> plan.Parameter:
         if source not in self.inputs:
             types = self._builder.parameter_types
-            self.inputs += [*[None] * (len(types) - len(self.inputs)), source]
+            self.inputs += [*[_OF_STEP] * (len(types) - len(self.inputs)), source]
             types.append(type_)
         return plan.Parameter(type_, self.inputs.index(source))
 
 
-def _arguments(inputs: Sequence[_Input | None], values: list[Any]) -> list[Any]:
+def _arguments(inputs: Sequence[_Input], values: list[Any]) -> list[Any]:
     arguments = []
-    for source in inputs:
-        slot, field = source or (0, _WHOLE)
+    for slot, field in inputs:
         value = values[slot]
-        arguments.append(value if field == _WHOLE else value is None if field == _IS_NULL else value and value[field])
+        arguments.append(value and value[field] if field >= 0 else value if field == _WHOLE else value is None)
     return arguments
 
 
@@ -113,20 +113,14 @@ class Plan:
 
     def __init__(self, frame: Frame) -> None:
         self.version, self.scope = frame.rows.catalog.version, frame.session.scope
-        self.inputs: list[_Input | None] = []
+        self.inputs: list[_Input] = []
         self.types: list[tuple[int, Type | None]] = []
         self.evaluate: Callable[[list[Any]], Any] | None = None
         self.needs_context = self.needs_session = False
         self.row = self.type = TEXT
 
-    def is_for(self, frame: Frame) -> bool:
-        if self.version != frame.rows.catalog.version or self.scope != frame.session.scope:
-            return False
-        types = frame.types
-        for slot, type_ in self.types:                       # noqa: SIM110  (asked before each run)
-            if types[slot] is not type_ and types[slot] != type_:
-                return False
-        return True
+    def replaces(self, other: Plan) -> bool:
+        return (self.version, self.scope, self.types) == (other.version, other.scope, other.types)
 
 
 class EmbeddedStatement:
@@ -183,9 +177,14 @@ class EmbeddedStatement:
             planned = self._new_plan(frame, mismatches)
 
     def _plan(self, frame: Frame) -> Plan:
+        version, scope, types = frame.rows.catalog.version, frame.session.scope, frame.types
         for planned in self._plans:
-            if planned.is_for(frame):
-                return planned
+            if planned.version == version and planned.scope == scope:
+                for slot, type_ in planned.types:
+                    if types[slot] is not type_ and types[slot] != type_:
+                        break
+                else:
+                    return planned
         return self._new_plan(frame, None)
 
     def _new_plan(self, frame: Frame, mismatches: Counter[tuple[str, ...]] | None) -> Plan:
@@ -195,7 +194,7 @@ class EmbeddedStatement:
             self._bind(frame, queries, planned)
         planned.inputs = variables.inputs
         planned.types += variables.types.items()
-        self._plans = [planned, *[other for other in self._plans if not other.is_for(frame)][:KEPT_PLANS - 1]]
+        self._plans = [planned, *[other for other in self._plans if not planned.replaces(other)][:KEPT_PLANS - 1]]
         return planned
 
     def _bind(self, frame: Frame, queries: BaseQueryBinder, planned: Plan) -> None:
@@ -231,9 +230,20 @@ class EmbeddedExpression(EmbeddedStatement):
         super().__init__(f"SELECT {text}", namespace)
         if not self._is_planned:
             raise SyntaxFailure('syntax error at or near "INTO"')
+        select = self.statement.node["SelectStmt"]
+        only = select["targetList"][0]["ResTarget"]["val"] if len(select) == 3 and len(
+            select.get("targetList", ())) == 1 else {}
+        self._names = names_of(only["ColumnRef"]["fields"]) if "ColumnRef" in only else []
+        target = namespace.find(self._names) if len(self._names) == 1 else None
+        self._slot = None if target is None else target.variable.slot        # a variable alone needs no plan
+        self._is_null = "isnull" in only.get("A_Const", ())                  # nor does NULL
 
     def value(self, frame: Frame) -> tuple[Any, Type]:
         """(its value as a variable holds it, its type). CardinalityViolation."""
+        if (slot := self._slot) is not None:
+            return frame.values[slot], frame.types[slot] or TEXT
+        if self._is_null:
+            return None, TEXT
         planned = self._plan(frame)
         if planned.evaluate is None:
             result, planned = self._run(frame, planned)
@@ -253,14 +263,12 @@ class EmbeddedExpression(EmbeddedStatement):
         return converted(*self.value(frame), type_)
 
     def holds(self, frame: Frame) -> bool:
-        return converted(*self.value(frame), BOOL) is True
+        value, type_ = self.value(frame)
+        return (value if type_ is BOOL else converted(value, type_, BOOL)) is True
 
     def _bind(self, frame: Frame, queries: BaseQueryBinder, planned: Plan) -> None:
-        select = self.statement.node["SelectStmt"]
-        reference = select["targetList"][0]["ResTarget"]["val"].get("ColumnRef") if len(select) == 3 and len(
-            select.get("targetList", ())) == 1 else None
-        target = reference and self.namespace.find(names_of(reference["fields"]), frame.is_row)
-        if target and target.field is None:                  # RETURN NEW
+        target = self.namespace.find(self._names, frame.is_row) if self._names else None
+        if target and target.field is None:                  # label.variable
             slot = target.variable.slot
             planned.evaluate, planned.type = itemgetter(slot), frame.types[slot] or TEXT
             planned.types.append((slot, frame.types[slot]))
@@ -271,7 +279,7 @@ class EmbeddedExpression(EmbeddedStatement):
         planned.type = query.columns[0].type
         tree = query.plan
         if isinstance(tree, plan.Project) and isinstance(inner := tree.input, plan.Project) and isinstance(
-                tree.items[0].expression, plan.Literal):     # RETURN NULL: an untyped literal has become a text
+                tree.items[0].expression, plan.Literal):     # RETURN 'a': an untyped literal has become a text
             tree = plan.Project(inner.input, tree.items)
         if queries.steps or not isinstance(tree, plan.Project) or tree.input != _NO_TABLE or (
                 facts(tree).traits & SUBQUERY):
@@ -292,15 +300,17 @@ def _is_current(running: context.StatementContext, frame: Frame) -> bool:
         (running.search_path, running.timezone) == frame.session.scope)
 
 
-def _compiled(value: plan.Expression, inputs: Sequence[_Input | None]) -> Callable[[list[Any]], Any]:
+def _compiled(value: plan.Expression, inputs: Sequence[_Input]) -> Callable[[list[Any]], Any]:
     """Parameters become columns, since threads share the compiled expression."""
     value = substitute(value, lambda part, _: plan.Column(part.type, part.index) if isinstance(part, plan.Parameter)
                        else None)
-    slots = {index: source[0] for index, source in enumerate(inputs) if source is not None and source[1] == _WHOLE}
+    slots = {index: slot for index, (slot, field) in enumerate(inputs) if field == _WHOLE}
     type_ = value.type
     if len(slots) == len(inputs) and type_.composite is None:
         return compile_expression(value, slots, EvaluationContext())
     evaluate = compile_expression(value, {index: index for index in range(len(inputs))}, EvaluationContext())
+    if type_.composite is None:
+        return lambda values: evaluate(_arguments(inputs, values))
     return lambda values: held_value(evaluate(_arguments(inputs, values)), type_)
 
 

@@ -127,7 +127,7 @@ class Frame:
         if field is not None:
             row, position = self.field(variable, field)
             values = list(self.values[slot] or (None,) * len(row.types))
-            values[position] = sql_value(converted(value, source, row.types[position]), row.types[position])
+            values[position] = None if value is None else field_converter(source, row.types[position])(value)
             self.values[slot] = tuple(values)
             return
         type_ = self.types[slot]
@@ -208,6 +208,13 @@ def sql_value(value: Any, type_: Type) -> Any:
 def converted(value: Any, source: Type, target: Type) -> Any:
     """A held value as one of another type: by the cast for assignments, or else by way of its text."""
     return value if value is None or source is target else _converter(source, target)(value)
+
+
+def field_converter(source: Type, target: Type) -> Callable[[Any], Any]:
+    """A function that makes a field of a row of a held value that is not NULL."""
+    if source is not target and target.composite is None:
+        return _converter(source, target)
+    return lambda value: sql_value(converted(value, source, target), target)
 
 
 @lru_cache(maxsize=1024)

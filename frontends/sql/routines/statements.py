@@ -28,7 +28,7 @@ from phantomdb.frontends.sql.routines.embedded import (
     ChangedElement, EmbeddedCall, EmbeddedExpression, EmbeddedStatement, embedded,
 )
 from phantomdb.frontends.sql.routines.frame import (
-    FOUND, Frame, Namespace, Target, Variable, converted, dimensions, held_value, sql_value,
+    FOUND, Frame, Namespace, Target, Variable, converted, dimensions, field_converter, held_value, sql_value,
 )
 from phantomdb.frontends.sql.routines.parse import NO_VALUE, Body, split_assignment
 
@@ -158,7 +158,7 @@ class Compiler:
         has_subscripts = any("A_Indices" in step for step in steps)
         target = self._target(path if has_subscripts else [*path, *names_of(steps)], names)
         value = ChangedElement(f"{written}, {text}", names) if has_subscripts else EmbeddedExpression(text, names)
-        return lambda frame: frame.assign(target, *value.value(frame))
+        return _assigning(target, value)
 
     def _getdiag(self, node: Node, names: Namespace) -> Run:
         items = [(self._targets(self.body.datums[item.get("target", 0)], names)[0], exceptions.diagnostic(item["kind"]))
@@ -195,7 +195,7 @@ class Compiler:
             elif result.has_rows:
                 raise SyntaxFailure("query has no destination for result data; use PERFORM instead")
             else:
-                frame.row_count = max(0, result.row_count)
+                frame.row_count = result.row_count if result.row_count > 0 else 0
             if sets_found:
                 frame.values[FOUND] = frame.row_count > 0
         return run
@@ -254,7 +254,9 @@ class Compiler:
         value = _expression(node["expr"], names)
 
         def run(frame: Frame) -> Jump:
-            frame.returned.append(_as_result(*value.value(frame), frame.result))
+            held, type_ = value.value(frame)
+            frame.returned.append(held if held is None or type_ is frame.result else
+                                  _as_result(held, type_, frame.result))
             return RETURN
         return run
 
@@ -445,6 +447,28 @@ def _path(node: Node, statement: Statement) -> list[str] | None:
     if "ParamRef" in node:
         return [f"${int(statement.parameters[node['ParamRef']['number'] - 1]) + 1}"]
     return names_of(node["ColumnRef"]["fields"]) if "ColumnRef" in node else None
+
+
+def _assigning(target: Target, expression: EmbeddedExpression) -> Run:
+    """target := expression. The place and the conversion of a field are looked up again only for other types."""
+    slot, name = target.variable.slot, target.field
+    if name is None:
+        return lambda frame: frame.assign(target, *expression.value(frame))
+    known: tuple[Type | None, Type | None, int, Callable[[Any], Any]] = None, None, 0, bool
+
+    def run(frame: Frame) -> None:
+        nonlocal known
+        value, source = expression.value(frame)
+        row, values, (known_row, known_source, position, convert) = frame.types[slot], frame.values[slot], known
+        if row is not known_row or source is not known_source or values is None:
+            frame.assign(target, value, source)
+            composite, position = frame.field(target.variable, name)
+            known = row, source, position, field_converter(source, composite.types[position])
+            return
+        values = list(values)
+        values[position] = None if value is None else convert(value)
+        frame.values[slot] = tuple(values)
+    return run
 
 
 def _no_case(_frame: Frame) -> None:
