@@ -8,13 +8,11 @@ from functools import partial
 from types import TracebackType
 from typing import IO, TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 
-from msgspec import Struct
-
+from phantomdb.core._ext.rows.result_cursor import ResultCursor
 from phantomdb.core.database import Database
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.instead import CONNECTION, lead
 from phantomdb.core.resource import Resource
-from phantomdb.core.values import Type
 from phantomdb.dbapi_errors import (
     TRANSLATED, DatabaseError, DataError, Error, IntegrityError, InterfaceError, InternalError, NotSupportedError,
     OperationalError, ProgrammingError, Warning, translated,  # noqa: A004
@@ -100,16 +98,7 @@ class Connection(Resource):
 
     def execute(self, operation: str, parameters: Parameters = ()) -> Cursor:
         """cursor().execute()"""
-        if self._database is None:
-            self._check()
-        if self._autocommit:                                 # as _run(), without the call
-            try:
-                result: Result = self._sql.execute(operation, parameters)
-            except TRANSLATED as error:
-                raise translated(error) from error
-        else:
-            result = self._run(operation, parameters)
-        return Cursor(self, result, False, result.row_count)
+        return Cursor(self).execute(operation, parameters)
 
     def executemany(self, operation: str, rows: Iterable[Parameters]) -> Cursor:
         """cursor().executemany()"""
@@ -169,18 +158,14 @@ class Connection(Resource):
             raise InterfaceError("the connection is closed")
 
     def _run(self, operation: str, parameters: Parameters) -> Result:
-        try:
-            if not self._autocommit and self._session.rows is None:
-                if not operation.lstrip()[:5].lower().startswith(_BEGINNINGS):
-                    self._begin()
-                elif self._history is not None:              # it still has the statements of the last transaction
-                    self._history.spoil()
-            if self._history is None or self._autocommit:
-                return self._sql.execute(operation, parameters)          # type: ignore[no-any-return]
-            result: Result = self._history.run(operation, partial(self._sql.execute, operation, parameters))
-            return result
-        except TRANSLATED as error:
-            raise translated(error) from error
+        """Runs a statement without autocommit: it may begin the transaction, and may have to be replayed."""
+        if self._session.rows is None:
+            if not operation.lstrip()[:5].lower().startswith(_BEGINNINGS):
+                self._begin()
+            elif self._history is not None:                  # it still has the statements of the last transaction
+                self._history.spoil()
+        call: Callable[[], Result] = partial(self._sql.execute, operation, parameters)
+        return call() if self._history is None else self._history.run(operation, call)
 
     def _begin(self) -> None:
         self._session.begin()
@@ -229,33 +214,12 @@ class _Encoded:
 lead(Connection, CONNECTION)
 
 
-class Cursor(Struct, eq=False, weakref=True):      # a Struct is faster to create than other objects
+class Cursor(ResultCursor):
     """Made by Connection.cursor(). Runs one statement at a time."""
 
+    __slots__ = ()
     connection: Connection
-    _result: Result | None = None
-    _is_closed: bool = False
-    rowcount: int = -1
-    arraysize: int = 1
     lastrowid: ClassVar[None] = None     # keys may have any type: use RETURNING
-
-    @property
-    def description(self) -> list[tuple[str, Type, None, None, int | None, int | None, None]] | None:
-        """(name, type, None, None, precision, scale, None) of each column; None for a statement without rows."""
-        result = self._result
-        if result is None or not result.has_rows:
-            return None
-        return [(name, type_, None, None, type_.precision, type_.scale, None)
-                for name, type_ in zip(result.names, result.types, strict=True)]
-
-    def execute(self, operation: str, parameters: Parameters = ()) -> Cursor:
-        """Runs a statement and returns the cursor. Raises the errors of PEP 249."""
-        if self._is_closed or self.connection._database is None:
-            self._refuse()
-        self._result, self.rowcount = None, -1
-        result = self._result = self.connection._run(operation, parameters)
-        self.rowcount = result.row_count
-        return self
 
     def executemany(self, operation: str, rows: Iterable[Parameters]) -> Cursor:
         """Runs a statement that changes rows once for each row of parameters: all or none."""
@@ -289,6 +253,11 @@ class Cursor(Struct, eq=False, weakref=True):      # a Struct is faster to creat
     def _refuse(self) -> NoReturn:
         raise InterfaceError("the cursor is closed" if self._is_closed else "the connection is closed")
 
+    def _raise(self, error: Exception) -> None:
+        """Raises the error of PEP 249 that stands for `error`, if there is one."""
+        if isinstance(error, TRANSLATED):
+            raise translated(error) from error
+
     def fetchone(self) -> tuple[Any, ...] | None:
         """The next row; None when there is none."""
         try:
@@ -300,16 +269,6 @@ class Cursor(Struct, eq=False, weakref=True):      # a Struct is faster to creat
         """The next `size` rows (None: `arraysize`), or fewer at the end."""
         try:
             return self._rows().fetchmany(self.arraysize if size is None else size)
-        except PhantomError as error:
-            raise translated(error) from error
-
-    def fetchall(self) -> list[tuple[Any, ...]]:
-        """The rows that are left."""
-        result = self._result
-        if result is None or not result.names or self.connection._database is None:
-            result = self._rows()
-        try:
-            return result.fetchall()
         except PhantomError as error:
             raise translated(error) from error
 

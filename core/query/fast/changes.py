@@ -7,22 +7,21 @@ A FastChange finds its rows by the row executor, and only if these are few, sinc
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.row_changes import RowChange
-from phantomdb.core._ext.rows.row_expressions import (
-    ColumnValue, FunctionValue, ParameterTypes, RowExpression, computed_rows,
-)
+from phantomdb.core._ext.rows.row_expressions import ColumnValue, FunctionValue, ParameterTypes, RowExpression
+from phantomdb.core._ext.rows.statement_runs import KeyQuery, QueryChange, ValuesChange
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.query import plan
-from phantomdb.core.query.changes.programs import ChangeProgram, over_row, rows_of_cells
+from phantomdb.core.query.changes.programs import ChangeProgram, over_row
 from phantomdb.core.query.errors import CharacterNotInRepertoire, StatementTooComplex
 from phantomdb.core.query.fast.attempts import Attempt, needs_session
 from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.parts import PLAIN_MOMENTS, NotFast, Preparer, simple_scan_of
 from phantomdb.core.query.fast.prepared import MOST_PASSED
-from phantomdb.core.query.fast.statements import FALLBACK_ERRORS, FastChange, FastStatement, Parameters, Row, values_of
+from phantomdb.core.query.fast.statements import FastChange, FastStatement, Parameters, Row, values_of
 from phantomdb.core.query.planning.facts import CONTEXT, PARAMETER, SUBQUERY, facts
 from phantomdb.core.query.rows.executor import MOST_COST
 from phantomdb.core.query.session import Session, StalePlan
@@ -37,8 +36,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.session_state import SessionState
 
-Rows = RowTransaction | None             # of the explicit transaction
-Tried = Attempt | None
 # (transaction, parameters) -> the result of a change's query; None: an executor must run it.
 Read = Callable[["TransactionCore", Parameters], list[Row] | None]
 
@@ -134,38 +131,13 @@ class SessionChange(FastStatement):
 # -------------------------------------------------------------------- VALUES
 
 def _of_values(program: ChangeProgram, change: RowChange, fits: ParameterTypes, catalog: Catalog) -> FastChange:
-    write, raw = change.attempt, _raw_cells(program, change)
-    if raw is not None:
-        count = len(fits)
-
-        def apply(core: TransactionCore, parameters: Parameters, rows: Rows = None, attempt: Tried = None) -> object:
-            return None if len(parameters) != count else write(
-                core, rows, computed_rows((parameters,), raw), (), True, attempt)
-
-        def apply_many(core: TransactionCore, many: Sequence[Parameters], rows: Rows = None, attempt: Tried = None
-                       ) -> object:
-            return _count(write(core, rows, computed_rows(many, raw), (), True, attempt)) if (
-                set(map(len, many)) == {count}) else None
-    else:
-        cells = tuple([tuple([_moment(value) or cell for value, cell in zip(*row, strict=True)])
-                       for row in zip(program.values, program.cells, strict=True)])
-
-        def apply(core: TransactionCore, parameters: Parameters, rows: Rows = None, attempt: Tried = None) -> object:
-            values = fits(parameters)
-            return None if values is None else write(
-                core, rows, rows_of_cells(cells, (values,)), values, False, attempt)
-
-        def apply_many(core: TransactionCore, many: Sequence[Parameters], rows: Rows = None, attempt: Tried = None
-                       ) -> object:
-            values = fits.all(many)
-            return None if values is None else _count(
-                write(core, rows, rows_of_cells(cells, values), (), False, attempt))
-
-    return FastChange(catalog, program.tag, True, program.table, apply, apply_many if program.takes_many else None)
-
-
-def _count(changed: int | list[Row]) -> int:
-    return changed if isinstance(changed, int) else len(changed)
+    raw = _raw_cells(program, change)
+    cells = (raw,) if raw is not None else tuple([
+        tuple([_moment(value) or cell for value, cell in zip(*row, strict=True)])
+        for row in zip(program.values, program.cells, strict=True)])
+    values = ValuesChange(change.attempt, fits, cells, raw is not None)
+    return FastChange(catalog, program.tag, True, program.table, values.apply,
+                      values.apply_many if program.takes_many else None)
 
 
 def _raw_cells(program: ChangeProgram, change: RowChange) -> tuple[RowExpression, ...] | None:
@@ -202,15 +174,8 @@ def _moment(cell: plan.Expression) -> RowExpression | None:
 
 def _of_query(program: ChangeProgram, change: RowChange, fits: ParameterTypes, read: Read, catalog: Catalog
               ) -> FastChange:
-    write, is_shaped = change.attempt, program.key is None and program.late is None
-
-    def apply(core: TransactionCore, parameters: Parameters, rows: Rows = None, attempt: Tried = None) -> object:
-        if (values := fits(parameters)) is None or (source := read(core, values)) is None:
-            return None
-        source = source if is_shaped else list(program.shaped(source, tuple(values)))
-        return write(core, rows, source, values, False, attempt)
-
-    return FastChange(catalog, program.tag, True, program.table, apply)
+    shaped = None if program.key is None and program.late is None else program.shaped
+    return FastChange(catalog, program.tag, True, program.table, QueryChange(change.attempt, fits, read, shaped).apply)
 
 
 def _read_few(query: PreparedQuery) -> Read:
@@ -236,11 +201,4 @@ def _read_by_key(query: plan.Query, preparer: Preparer) -> Read:
     get = preparer.layout(simple.scan.table).reader(preparer.engine, list(sources.values())).get
     positions = {number: position for position, number in enumerate(sources)}
     expressions = tuple([over_row(items[column.id], positions, len(positions)) for column in query.columns])
-
-    def read(core: TransactionCore, parameters: Parameters) -> list[Row] | None:
-        try:
-            rows: list[Row] = get(core, key_of(parameters))
-        except FALLBACK_ERRORS:                              # the key needs a conversion
-            return None
-        return computed_rows([(*rows[0], *parameters)], expressions) if rows else rows
-    return read
+    return KeyQuery(get, key_of, expressions).read

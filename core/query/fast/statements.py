@@ -12,17 +12,15 @@ constraint is broken, or another transaction committed first. It leaves no trace
 that it took. So only the general path raises errors, and this module can give up at any time.
 
 A statement outside of a transaction needs no Transaction: a read has the snapshot of its one call, a write a
-TransactionCore.
+TransactionCore. The `run` of both is compiled (_ext/rows/statement_runs.pyx).
 """
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.rows.row_reader import STALE
-from phantomdb.core._ext.rows.writes import LoneChanges
+from phantomdb.core._ext.rows.statement_runs import ChangeRun, ReadRun, StatementRun, set_classes
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
@@ -33,7 +31,6 @@ from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.query.result import Result
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.row_expressions import ParameterTypes
     from phantomdb.core._ext.rows.row_reader import RowReader
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.query.session_state import SessionState
@@ -48,29 +45,27 @@ FEW = 100                                # rows that may be read while others wa
 
 # Errors of values and the store, which the general path will raise again in their final form.
 FALLBACK_ERRORS = (PhantomError, TypeError, ValueError, ArithmeticError, LookupError, FieldMismatch, NeedsSession)
+set_classes(Result, FALLBACK_ERRORS)
 
 
-class FastStatement:
+class FastStatement(StatementRun):
     """A statement prepared for one `catalog`. `is_exact`: it takes parameters of any class, otherwise only of those
     with which it was bound. `used`: the relations that it names; a transaction in which it runs commits only if none of
     their definitions has changed."""
 
-    __slots__ = ("catalog", "fences", "fits", "is_exact", "tag", "used", "version_row")
+    __slots__ = ()
 
     def __init__(self, catalog: Catalog, tag: str, is_exact: bool) -> None:
         self.tag, self.catalog, self.is_exact = tag, catalog, is_exact
-        self.used: frozenset[int] = frozenset()
-        self.fits: ParameterTypes | None = None              # its test of the parameters, if it has one
-        self.fences: tuple[bytes, ...] = ()                  # the internal keys of their definitions
+        self.used = frozenset()
+        self.fits = None                                     # its test of the parameters, if it has one
+        self.fences = ()                                     # the internal keys of their definitions
         self.version_row = catalog.stored_version.to_bytes(VERSION_BYTES, "big")
 
     def add_relations(self, relations: Iterable[int]) -> None:
         """Adds relations to `used`."""
         self.used = self.used.union(relations)
         self.fences = tuple([bytes((CATALOG_PREFIX,)) + fence_key(relation) for relation in sorted(self.used)])
-
-    def is_for(self, catalog: Catalog) -> bool:
-        return catalog is self.catalog or catalog.version == self.catalog.version
 
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
         """The result, or None: nothing has changed, and the statement needs the general path."""
@@ -116,38 +111,16 @@ def values_of(operands: Sequence[Operand]) -> Callable[[Parameters], Row]:
 
 # -------------------------------------------------------------------- queries
 
-class FastRead(FastStatement):
+class FastRead(ReadRun, FastStatement):
     """`read`: (transaction or None, parameters, version row or None) -> rows; STALE; or None to give up."""
 
-    __slots__ = ("names", "read", "types")
+    __slots__ = ()
 
     def __init__(self, catalog: Catalog, tag: str, is_exact: bool, query: plan.Query,
                  read: Callable[[TransactionCore | None, Parameters, bytes | None], Any]) -> None:
-        super().__init__(catalog, tag, is_exact)
+        FastStatement.__init__(self, catalog, tag, is_exact)
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
         self.read = read
-
-    def run(self, session: SessionState, parameters: Parameters) -> Result | None:
-        rows = session.rows
-        try:
-            if rows is None:
-                result_rows = self.read(None, parameters, self.version_row)
-            else:
-                transaction = rows.transaction
-                if transaction.settles:
-                    session.renew(rows)
-                if session.is_failed or (rows.catalog is not self.catalog and not self.is_for(rows.catalog)):
-                    return None
-                result_rows = self.read(transaction.core, parameters, None)
-                if not self.used <= rows.fenced:
-                    rows.fence_at(self.used, self.fences, writes=False)
-                if transaction.is_holding and not transaction.settle():
-                    return None
-        except FALLBACK_ERRORS:
-            return None
-        if result_rows is None or result_rows is STALE:
-            return None
-        return Result(self.names, self.types, result_rows, None, self.tag, len(result_rows))
 
     def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
         attempt.use(self.used, self.fences)
@@ -214,33 +187,21 @@ class RangeRead:
 Change = Callable[..., Any]
 
 
-class FastChange(FastStatement):
+class FastChange(ChangeRun, FastStatement):
     """`apply_many` takes rows of parameters, and gives a number. `names` and `types` are those of RETURNING; `names`
     is None without it."""
 
-    __slots__ = ("apply", "apply_many", "names", "needs_attempt", "table", "takes_numbers", "types")
+    __slots__ = ()
 
     def __init__(self, catalog: Catalog, tag: str, is_exact: bool, table: int, apply: Change,
                  apply_many: Change | None = None, names: tuple[str, ...] | None = None, types: tuple[Type, ...] = ()
                  ) -> None:
-        super().__init__(catalog, tag, is_exact)
+        FastStatement.__init__(self, catalog, tag, is_exact)
         self.table, self.apply, self.apply_many = table, apply, apply_many
         self.names, self.types = names, types
         self.takes_numbers = False                           # from sequences, which currval() must know
         self.needs_attempt = False                           # for its triggers, or functions such as now()
         self.add_relations((table,))
-
-    def run(self, session: SessionState, parameters: Parameters) -> Result | None:
-        changed = self._run(session, self.apply, parameters)
-        if self.takes_numbers:
-            session.sequence_values.update(session.engine.tables.sequences.noted())
-        if changed is None:
-            return None
-        if self.names is None:
-            session.engine.figures.note(self.table, changed)
-            return Result((), (), None, None, self.tag, changed)
-        session.engine.figures.note(self.table, len(changed))
-        return Result(self.names, self.types, changed, None, self.tag, len(changed))
 
     def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
         attempt.use(self.used, self.fences)
@@ -271,33 +232,6 @@ class FastChange(FastStatement):
             total += count if self.names is None else len(count)
         return total
 
-    def _run_within(self, session: SessionState, rows: RowTransaction, apply: Change, parameters: Any) -> Any:
-        """Applies the change in the open transaction."""
-        core = rows.transaction.core
-        if not session.may_write or not core.is_open:
-            return None
-        if rows.transaction.settles:
-            session.renew(rows)
-        if session.is_failed or session.is_read_only or (
-                rows.catalog is not self.catalog and not self.is_for(rows.catalog)):
-            return None
-        mark = core.mark()
-        count = None
-        try:
-            if not self.used <= rows.fenced:
-                rows.fence_at(self.used, self.fences, writes=True)
-            count = apply(core, parameters, rows)
-            if count is not None and core.settle():
-                count = None
-                if rows.transaction.is_holding:
-                    rows.transaction.settle()  # drops the record of its reads, since the statement runs again
-        except FALLBACK_ERRORS:
-            pass
-        finally:
-            if count is None and core.is_open:
-                core.rollback_to(mark)
-        return count
-
     def _attempted(self, session: SessionState, apply: Change, core: TransactionCore, parameters: Any,
                    rows: RowTransaction | None = None) -> Any:
         if session.configuration is not None and session.configuration.chance is not None:
@@ -310,22 +244,3 @@ class FastChange(FastStatement):
             return None
         finally:
             context.leave(token)
-
-    def _run(self, session: SessionState, apply: Change, parameters: Any) -> Any:
-        if self.needs_attempt:
-            apply = partial(self._attempted, session, apply)
-        if session.rows is not None:
-            return self._run_within(session, session.rows, apply, parameters)
-        commits = session.commits
-        if not session.may_write or session.has_work_at_commit or (
-                session.settings.get("default_transaction_read_only") == "on"):
-            return None
-        if session.advisory_holder.locks is not None:
-            session.advisory_holder.require_locks()
-        if commits is not None:
-            commits.begin()
-        changes = session.lone_changes
-        if changes is None:
-            changes = session.lone_changes = LoneChanges(session.engine.store.engine, session.engine.transaction_bytes)
-        return changes.run(session.default_isolation == "serializable", self.version_row, self.fences, apply,
-                           parameters, FALLBACK_ERRORS, commits)

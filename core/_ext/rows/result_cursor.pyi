@@ -1,0 +1,23 @@
+"""The calls of a DB-API cursor that come with every statement. phantomdb/dbapi_connection.py has the others."""
+from collections.abc import Mapping, Sequence
+from typing import Any, Self
+
+from phantomdb.core.query.result import Result
+from phantomdb.core.values import Type
+
+class ResultCursor:
+    """Its subclass has `_refuse()`, `_rows()` and `_raise(error)`."""
+
+    connection: Any
+    rowcount: int
+    arraysize: int
+    _result: Result | None
+    _is_closed: bool
+    def __init__(self, connection: Any) -> None: ...
+    @property
+    def description(self) -> list[tuple[str, Type, None, None, int | None, int | None, None]] | None:
+        """(name, type, None, None, precision, scale, None) of each column; None for a statement without rows."""
+    def execute(self, operation: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Self:
+        """Runs a statement and returns the cursor. Raises the errors of PEP 249."""
+    def fetchall(self) -> list[tuple[Any, ...]]:
+        """The rows that are left."""

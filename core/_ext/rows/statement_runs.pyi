@@ -1,0 +1,79 @@
+"""The work that each run of a fast statement repeats (core/query/fast/statements.py), without Python's interpreter."""
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, TypeAlias
+
+from phantomdb.core._ext.rows.row_expressions import ParameterTypes, RowExpression
+from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.query.fast.attempts import Attempt
+from phantomdb.core.query.result import Result
+from phantomdb.core.query.session_state import SessionState
+from phantomdb.core.tables.rows import RowTransaction
+from phantomdb.core.values import Type
+
+_Row: TypeAlias = tuple[Any, ...]
+
+def set_classes(result: type[Result], refusals: tuple[type[BaseException], ...]) -> None:
+    """Sets the class of results, and the errors after which a run gives up."""
+
+class StatementRun:
+    """The fields of a fast statement."""
+
+    catalog: Catalog
+    tag: str
+    fits: ParameterTypes | None
+    is_exact: bool
+    used: frozenset[int]
+    fences: tuple[bytes, ...]
+    version_row: bytes
+    def is_for(self, catalog: Catalog) -> bool: ...
+
+class ReadRun(StatementRun):
+    """Runs `read`."""
+
+    names: tuple[str, ...]
+    types: tuple[Type, ...]
+    read: Callable[[TransactionCore | None, Sequence[Any], bytes | None], Any]
+    def run(self, session: SessionState, parameters: Sequence[Any]) -> Result | None: ...
+
+class ChangeRun(StatementRun):
+    """Runs `apply`; with `needs_attempt`, through the method `_attempted` of its subclass."""
+
+    table: int
+    apply: Callable[..., Any]
+    apply_many: Callable[..., Any] | None
+    names: tuple[str, ...] | None
+    types: tuple[Type, ...]
+    takes_numbers: bool
+    needs_attempt: bool
+    def run(self, session: SessionState, parameters: Sequence[Any]) -> Result | None: ...
+    def _run(self, session: SessionState, apply: Callable[..., Any], parameters: Any) -> Any:
+        """The result of `apply`, in the open transaction or in one of its own. None: nothing has changed."""
+
+class ValuesChange:
+    """Writes the rows of VALUES by `write`, a RowChange.attempt. `is_raw`: the writer tests the parameters, not
+    `fits`."""
+
+    def __init__(self, write: Callable[..., Any], fits: ParameterTypes, cells: tuple[tuple[RowExpression, ...], ...],
+                 is_raw: bool) -> None: ...
+    def apply(self, core: TransactionCore, parameters: Sequence[Any], rows: RowTransaction | None = None,
+              attempt: Attempt | None = None) -> int | list[_Row] | None: ...
+    def apply_many(self, core: TransactionCore, many: Sequence[Sequence[Any]], rows: RowTransaction | None = None,
+                   attempt: Attempt | None = None) -> int | None: ...
+
+class QueryChange:
+    """Writes the rows of `read`, which `shaped` turns into source rows unless they are such already."""
+
+    def __init__(self, write: Callable[..., Any], fits: ParameterTypes,
+                 read: Callable[[TransactionCore, Sequence[Any]], list[_Row] | None],
+                 shaped: Callable[[Iterable[_Row], _Row], Iterable[_Row]] | None) -> None: ...
+    def apply(self, core: TransactionCore, parameters: Sequence[Any], rows: RowTransaction | None = None,
+              attempt: Attempt | None = None) -> int | list[_Row] | None: ...
+
+class KeyQuery:
+    """Computes expressions over the row that `get`, a RowReader.get, finds, and the parameters."""
+
+    def __init__(self, get: Callable[..., Any], key_of: Callable[[Sequence[Any]], _Row],
+                 expressions: tuple[RowExpression, ...]) -> None: ...
+    def read(self, core: TransactionCore, parameters: Sequence[Any]) -> list[_Row] | None:
+        """None: the key needs a conversion."""
