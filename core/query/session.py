@@ -192,7 +192,8 @@ class Session(SessionState):
             raise
         finally:
             self._end(is_committed)
-        self.build(later)
+        if later:
+            self.build(later)
 
     def rollback(self) -> None:
         """Undoes everything since begin(); without a transaction it does nothing."""
@@ -203,9 +204,10 @@ class Session(SessionState):
             self._end()
 
     def _end(self, is_committed: bool = False) -> None:
-        if is_committed and self.rows is not None:
+        if is_committed and self.rows is not None and self._temporary.are_used:
             self._keep_temporary(self.rows.catalog)
-        self._end_settings(is_committed)
+        if self._settings_before is not None:
+            self._end_settings(is_committed)
         self._transaction = self.rows = None
         self.is_failed = False
         self._savepoints.clear()

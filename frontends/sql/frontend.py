@@ -15,6 +15,7 @@ from functools import cache
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from phantomdb.core._ext.rows.statement_runs import KnownTexts
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import (
@@ -56,26 +57,8 @@ class SqlFrontend:
         return SqlSession(session)
 
 
-class SqlSession(BaseSqlSession):
+class SqlSession(KnownTexts, BaseSqlSession):
     """SQL over one core session."""
-
-    def execute(self, text: str, parameters: Parameters = ()) -> Result:
-        if self.notices:
-            self.notices.clear()
-        session = self.session
-        if session.scope is not self._scope:
-            self._fast, self._scope = self._plans.fast(session), session.scope
-        if (parameters.__class__ is tuple or parameters.__class__ is list) and session.only_executor is None:
-            self.configuration.text = text
-            fast = self._fast.get(text)
-            if fast is not None and (result := fast.run(session, parameters)) is not None:
-                return result
-            fast = self._fast.get((text, *map(type, parameters)))
-            if fast is not None and (result := fast.run(session, parameters)) is not None:
-                return result
-            if not parameters and (result := self._execute_lifted(text)) is not None:
-                return result
-        return self._execute(text, parameters)
 
     def known(self, text: str, parameters: Sequence[Any]) -> FastStatement | None:
         """The fast statement of a text that has just run in this session, or in one like it, if there is one."""

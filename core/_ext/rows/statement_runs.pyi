@@ -1,5 +1,5 @@
 """The work that each run of a fast statement repeats (core/query/fast/statements.py), without Python's interpreter."""
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeAlias
 
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes, RowExpression
@@ -7,6 +7,7 @@ from phantomdb.core._ext.storage.transaction import TransactionCore
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.result import Result
+from phantomdb.core.query.session import Session
 from phantomdb.core.query.session_state import SessionState
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import Type
@@ -77,3 +78,13 @@ class KeyQuery:
                  expressions: tuple[RowExpression, ...]) -> None: ...
     def read(self, core: TransactionCore, parameters: Sequence[Any]) -> list[_Row] | None:
         """None: the key needs a conversion."""
+
+class KnownTexts:
+    """Finds the fast statement of a text in the dictionary `_fast`, and runs it. Its subclass has `_execute_lifted` and
+    `_execute` for other texts."""
+
+    session: Session
+    configuration: Any
+    notices: list[str]
+    def execute(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
+        """Runs the statements of a text; gives the result of the last."""

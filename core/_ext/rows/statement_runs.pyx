@@ -1,5 +1,6 @@
 """The work that each run of a fast statement repeats (core/query/fast/statements.py), without Python's interpreter.
 
+    KnownTexts                   from a text to its fast statement
     ReadRun, ChangeRun           test the session and its transaction, read or change, make the Result
     ValuesChange, QueryChange    the `apply` of a change: from parameters to the source rows of the row writer
     KeyQuery                     the query of a change that finds its row by the primary key
@@ -12,10 +13,10 @@ from functools import partial
 from ..storage.transaction cimport TRANSACTION_OPEN, TransactionCore
 from ..storage.write_set cimport write_set_mark
 from .row_expressions import computed_rows
-from .row_reader import STALE
+from .row_reader import STALE as _STALE
 from .writes import LoneChanges, fence
 
-cdef object _computed_rows = computed_rows, _stale = STALE, _fence = fence
+cdef object _computed_rows = computed_rows, _stale = _STALE, _fence = fence
 cdef object _result = None
 cdef tuple _refusals = ()
 
@@ -228,3 +229,30 @@ cdef class KeyQuery:
         except _refusals:                                    # the key needs a conversion
             return None
         return _computed_rows((<tuple> rows[0] + tuple(parameters),), self.expressions) if rows else rows
+
+
+# -------------------------------------------------------------------- texts
+
+cdef class KnownTexts:
+    """Finds the fast statement of a text, and runs it."""
+
+    cdef public object session, configuration, notices, _plans, _scope, _fast
+
+    def execute(self, text, parameters=()):
+        """Runs the statements of a text; gives the result of the last."""
+        cdef object session = self.session
+        if self.notices:
+            self.notices.clear()
+        if session.scope is not self._scope:
+            self._fast, self._scope = self._plans.fast(session), session.scope
+        if (type(parameters) is tuple or type(parameters) is list) and session.only_executor is None:
+            self.configuration.text = text
+            fast = (<dict> self._fast).get(text)
+            if fast is not None and (result := fast.run(session, parameters)) is not None:
+                return result
+            fast = (<dict> self._fast).get(tuple([text] + [type(value) for value in parameters]))
+            if fast is not None and (result := fast.run(session, parameters)) is not None:
+                return result
+            if not parameters and (result := self._execute_lifted(text)) is not None:
+                return result
+        return self._execute(text, parameters)

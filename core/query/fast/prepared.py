@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.changes.programs import ChangeProgram
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.fast.statements import FastStatement
+    from phantomdb.core.query.planning.figures import TableFigures
     from phantomdb.core.tables.rows import RowTransaction
 
 Row = tuple[Any, ...]
@@ -46,6 +47,7 @@ class PreparedQuery:
         self._plan: RowPlan | None = None
         self._forced: RowPlan | None = None
         self._is_planned = False
+        self._known: dict[int, TableFigures] = {}            # by table, when it was planned
         self._passed = self._to_pass = 0
 
     @property
@@ -64,17 +66,28 @@ class PreparedQuery:
             if self._forced is None:
                 self._forced = executor.prepare(self.query, self.catalog, self._engine, core, is_forced=True)
             return self._forced
-        if not self._is_planned or (self._plan is not None and self._plan.is_stale()):
-            self._plan = executor.prepare(self.query, self.catalog, self._engine, core)
+        if not self._is_planned or self._is_stale():
+            known: dict[int, TableFigures] = {}
+            self._plan = executor.prepare(self.query, self.catalog, self._engine, core, known=known)
+            self._known = known
             self._is_planned = True
             self._passed = self._to_pass = 0
         return self._plan
+
+    def _is_stale(self) -> bool:
+        """Whether its tables have changed so much that another plan may be better. New estimates take milliseconds, so
+        a plan that reads as few rows as expected is kept until each row of a table could have changed."""
+        is_proven = self._plan is not None and not self._plan.has_overrun
+        for table, figures in self._known.items():
+            if self._engine.figures.changed.get(table, 0) > figures.changed_limit + is_proven * figures.row_count:
+                return True
+        return False
 
     def rows(self, core: TransactionCore | None, parameters: Sequence[Any], *, rows: RowTransaction | None = None,
              version: bytes | None = None, check: Callable[[], object] | None = None) -> Any:
         """The result of RowPlan.run(); None: the vector executor must run it, or it needs `rows`, which are missing."""
         row_plan = self._plan
-        if row_plan is None or row_plan.is_stale():
+        if row_plan is None or self._is_stale():
             row_plan = self.row_plan(core)
         if row_plan is None or (row_plan.needs_rows and rows is None):
             return None

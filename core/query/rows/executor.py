@@ -45,6 +45,7 @@ Row = tuple[Any, ...]
 MOST_COST = 4000.0
 TABLE_SHARE = 0.02
 READ_FACTOR = 4                          # a run gives up after reading this many times the rows of the limit
+OVERRUN_FACTOR = 2                       # a run that reads this many times its cost casts doubt on the estimates
 FILTER_FRACTION = 0.3                    # of the rows, assumed for a condition without statistics
 
 
@@ -56,8 +57,8 @@ class RowPlan:
         self.needs_rows = preparer.needs_rows  # whether a run needs the RowTransaction, and not only its core
         self._idle: list[tuple[RowProgram, EvaluationContext]] = [self._program()]
         self.estimated_rows, self.cost = root.rows, root.cost
-        self._limits = [(table, known.changed_limit) for table, known in preparer.known.items()]
-        self._changed = preparer.engine.figures.changed if self._limits else {}          # rows, by table
+        self.has_overrun = False                             # a run has read far more rows than estimated
+        self._expected = OVERRUN_FACTOR * (root.cost + root.once)
         self.read_limit = read_limit
 
     def _program(self) -> tuple[RowProgram, EvaluationContext]:
@@ -73,13 +74,6 @@ class RowPlan:
         """The tree for EXPLAIN, with the operators of the program created last."""
         return self._root.summary()
 
-    def is_stale(self) -> bool:
-        """Whether its tables have changed so much that another plan may be better."""
-        for table, limit in self._limits:                    # noqa: SIM110  (asked before each run)
-            if self._changed.get(table, 0) > limit:
-                return True
-        return False
-
     def run(self, core: TransactionCore | None, parameters: Sequence[Any], *, rows: RowTransaction | None = None,
             version: bytes | None = None, check: Callable[[], object] | None = None, is_profiled: bool = False,
             may_give_up: bool = True) -> Any:
@@ -94,14 +88,16 @@ class RowPlan:
             return program.run(core, parameters, version, self.read_limit if may_give_up else None, check, is_profiled)
         finally:
             context.rows = None
+            if program.read_count > self._expected:
+                self.has_overrun = True
             self._idle.append((program, context))
 
 
 def prepare(query: plan.Query, catalog: Catalog, engine: QueryEngine, core: TransactionCore | None = None, *,
-            is_forced: bool = False) -> RowPlan | None:
+            is_forced: bool = False, known: dict[int, TableFigures] | None = None) -> RowPlan | None:
     """A plan for the optimized query, or None. `is_forced`: even if the vector executor is cheaper. Queries for stored
     records are always forced, since the vector executor cannot return them. `core`: a transaction whose own rows count
-    in new estimates."""
+    in new estimates. `known` gets the figures on which the choice rests, by table."""
     if core is not None and core.write_count:
         for part in walk(query.plan):
             if isinstance(part, plan.Scan) and isinstance(table := catalog.get(part.table), Table):
@@ -118,6 +114,9 @@ def prepare(query: plan.Query, catalog: Catalog, engine: QueryEngine, core: Tran
         return RowPlan(preparer, root, int(READ_FACTOR * most) if may_give_up else None)
     except (NotForRows, RecursionError, StatementTooComplex):
         return None
+    finally:
+        if known is not None:
+            known.update(preparer.known)
 
 
 class _Preparer:

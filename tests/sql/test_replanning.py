@@ -1,0 +1,55 @@
+"""When a repeated query is planned again."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+import phantomdb
+from phantomdb.core.query.fast.prepared import PreparedQuery
+from phantomdb.core.query.fast.queries import FastQuery
+from phantomdb.frontends.sql.frontend import SqlSession
+
+
+@pytest.fixture
+def sql() -> Iterator[SqlSession]:
+    with phantomdb.open(":memory:") as db:
+        made = SqlSession(db.session())
+        made.execute("CREATE TABLE t (a integer, b integer, n integer, PRIMARY KEY (a, b))")
+        made.execute("INSERT INTO t SELECT i / 5, i % 5, 1 FROM generate_series(0, 5999) AS g(i)")
+        yield made
+        made.session.close()
+
+
+def prepared(sql: SqlSession, text: str, parameters: tuple[int, ...]) -> PreparedQuery:
+    sql.execute(text, parameters)
+    fast = sql.known(text, parameters)
+    assert isinstance(fast, FastQuery)
+    return fast.prepared
+
+
+def test_a_query_leaves_the_vector_executor_when_its_table_has_shrunk(sql: SqlSession) -> None:
+    text = "SELECT sum(n) FROM t WHERE n < ?"
+    query = prepared(sql, text, (9,))
+    assert query.is_for_vector
+    sql.execute("DELETE FROM t WHERE a >= 2")
+    assert sql.execute(text, (9,)).fetchall() == [(10,)]
+    assert not query.is_for_vector
+
+
+def test_a_plan_that_reads_what_it_expects_outlasts_more_changes(sql: SqlSession) -> None:
+    query = prepared(sql, "SELECT sum(n) FROM t WHERE a = ?", (1,))
+    first = query.row_plan()
+    sql.execute("UPDATE t SET n = 2 WHERE a < 400")
+    assert query.row_plan() is first
+    sql.execute("UPDATE t SET n = 3")
+    assert query.row_plan() is not first
+
+
+def test_a_plan_that_reads_more_is_made_again(sql: SqlSession) -> None:
+    text = "SELECT sum(n) FROM t WHERE a = ?"
+    query = prepared(sql, text, (1,))
+    first = query.row_plan()
+    sql.execute("INSERT INTO t SELECT 1, i, 1 FROM generate_series(5, 1999) AS g(i)")
+    assert sql.execute(text, (1,)).fetchall() == [(2000,)]
+    assert query.row_plan() is not first
