@@ -243,3 +243,24 @@ def test_a_trigger_relies_on_the_definitions_of_what_it_writes(sql: SqlSession) 
     sql.session.another().frontend("sql").execute("CREATE INDEX ON log (id)")
     with pytest.raises(RetryableConflict):
         sql.execute("COMMIT")
+
+
+def test_children_without_an_index_are_found_in_records_older_than_their_column(sql: SqlSession) -> None:
+    sql.execute("CREATE TABLE node (id integer PRIMARY KEY, gone text); INSERT INTO node VALUES (1), (2), (3);"
+                "ALTER TABLE node DROP gone; ALTER TABLE node ADD up integer DEFAULT 1 REFERENCES node;"
+                "UPDATE node SET up = NULL WHERE id < 3")
+    with pytest.raises(ForeignKeyViolation):
+        sql.execute("DELETE FROM node WHERE id = 1")
+    assert rows(sql, "DELETE FROM node WHERE id = 2 RETURNING id") == [(2,)]
+
+
+def test_an_assignment_to_a_field_follows_the_types_of_each_run(sql: SqlSession) -> None:
+    sql.execute("""CREATE FUNCTION f(k integer, v numeric) RETURNS text LANGUAGE plpgsql AS $$
+        DECLARE r record;
+        BEGIN
+            IF k = 1 THEN SELECT 0 AS a, 'x' AS b INTO r; ELSE SELECT 'y' AS b, ''::text AS a INTO r; END IF;
+            r.a := v;
+            RETURN r::text;
+        END $$""")
+    assert rows(sql, "SELECT f(k, v) FROM (VALUES (1, 1.6), (1, 2.6), (2, 2.6), (2, NULL), (1, 3.4)) t (k, v)") == [
+        ("(2,x)",), ("(3,x)",), ("(y,2.6)",), ("(y,)",), ("(3,x)",)]

@@ -13,6 +13,8 @@ import datetime
 from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
+from itertools import compress, filterfalse, repeat
+from operator import eq, is_
 from typing import Any
 
 from phantomdb.core._ext.rows.row_reads import sample_rows
@@ -100,11 +102,12 @@ def column_statistics(values: Sequence[Any], is_compared: bool, is_unique: bool,
     null_fraction = 1 - len(there) / len(values)
     if not there:
         return ColumnStatistics(1.0, 0.0, average_bytes=NULL_BYTES)
-    average_bytes = sum(map(_bytes, there)) / len(values) + NULL_BYTES
+    average_bytes = _total_bytes(there) / len(values) + NULL_BYTES
     count = round(row_count * (1 - null_fraction))
     if not is_compared:
         return ColumnStatistics(null_fraction, float(count), average_bytes=average_bytes)
-    counts = Counter(value for value in there if value == value)            # Python cannot order NaN
+    ordered = list(compress(there, map(eq, there, there)))   # Python cannot order NaN
+    counts = Counter(ordered)
     distinct = float(count)
     if not is_unique:
         distinct = distinct_estimate(list(counts.values()), len(there), count)
@@ -112,7 +115,7 @@ def column_statistics(values: Sequence[Any], is_compared: bool, is_unique: bool,
     common = [(value, times) for value, times in counts.most_common(MOST_COMMON)
               if (times > 1 and times > average) or len(counts) <= MOST_COMMON]
     known = {value for value, _ in common}
-    rest = sorted(value for value in there if value == value and value not in known)
+    rest = sorted(filterfalse(known.__contains__, ordered))
     slices = min(SLICES, len(rest) - 1)
     bounds = [rest[len(rest) * at // slices if at < slices else -1] for at in range(slices + 1)] if slices > 0 else []
     return ColumnStatistics(
@@ -120,9 +123,11 @@ def column_statistics(values: Sequence[Any], is_compared: bool, is_unique: bool,
         tuple(bounds) if all(map(_is_short, bounds)) else (), average_bytes)
 
 
-def _bytes(value: Any) -> int:
-    """The approximate size of a value."""
-    return len(value) if isinstance(value, (str, bytes)) else 8 if isinstance(value, (int, float)) else 16
+def _total_bytes(values: Sequence[Any]) -> int:
+    """The approximate size of values."""
+    classes = list(map(type, values))
+    return sum([sum(map(len, compress(values, map(is_, classes, repeat(cls))))) if issubclass(cls, (str, bytes)) else
+                classes.count(cls) * (8 if issubclass(cls, (int, float)) else 16) for cls in set(classes)])
 
 
 def _is_short(value: Any) -> bool:
@@ -132,7 +137,7 @@ def _is_short(value: Any) -> bool:
 def distinct_estimate(times: Sequence[int], seen: int, row_count: int) -> float:
     """An estimate of the number of distinct values in all rows, by Haas and Stokes, as in PostgreSQL. `times` says how
     often each value occurs in a sample of `seen` rows."""
-    different, once = len(times), sum(1 for count in times if count == 1)
+    different, once = len(times), times.count(1)
     if seen >= row_count or not once:
         return float(different)
     if once == different:  # all values of the sample differ, so the column looks like a key

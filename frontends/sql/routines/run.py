@@ -267,7 +267,10 @@ def fire(sql: BaseSqlSession, table: Table, trigger: Trigger, operation: str, ne
         fired = triggers.put(key, _fired(engine.shared(Programs), rows.catalog, table, trigger))
     _, function, program, row, values, types = fired
     frame = Frame(sql, [False, new, old, operation, *values], types.copy(), row, attempt)
-    _run(function, program, frame)
+    if attempt is None or function.settings:
+        _run(function, program, frame)
+    else:                                                    # nobody sees the errors of an attempt
+        program.run(frame)
     if not frame.returned:
         raise NoReturn("control reached end of trigger procedure without RETURN")
     returned: tuple[Any, ...] | None = None if trigger.is_after or trigger.for_statement else frame.returned[0]
