@@ -93,7 +93,8 @@ class Connection(Resource):
         return list(self._sql.notices)
 
     def cursor(self) -> Cursor:
-        self._check()
+        if self._database is None:                           # as _check(), without the call
+            self._check()
         return Cursor(self)
 
     def execute(self, operation: str, parameters: Parameters = ()) -> Cursor:
@@ -287,10 +288,6 @@ class Cursor(ResultCursor):
         if row is None:
             raise StopIteration
         return row
-
-    def close(self) -> None:
-        """Closing twice is fine."""
-        self._result, self._is_closed = None, True
 
     def setinputsizes(self, sizes: object) -> None:
         """Does nothing, as PEP 249 allows."""

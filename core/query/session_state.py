@@ -255,7 +255,8 @@ class SessionState:
     def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         """All rows as the transaction sees them, with the temporary tables of this session. Raises NotLeader if the
         session has lost advisory locks."""
-        self.advisory_holder.require_locks()
+        if self.advisory_holder.locks is not None:
+            self.advisory_holder.require_locks()
         rows = self.engine.tables.rows(transaction)
         rows.catalog = self._temporary.seen_with(rows.catalog)
         return rows

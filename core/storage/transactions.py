@@ -18,6 +18,7 @@ from contextlib import contextmanager
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, get_args
 
+from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace, set_closed_error
 from phantomdb.core.errors import InvalidArgument, RetryableConflict, TransactionClosed
 from phantomdb.core.resource import Resource
@@ -45,14 +46,12 @@ def _end_of(number: int) -> bytes:
     return b"the end of transaction %d" % number
 
 
+@dataclass(slots=True, eq=False)
 class LockHolder:
     """A transaction as the lock table sees it. It is a separate object to avoid a reference cycle between transaction
     and keyspace: so an abandoned transaction ends at once, and not when the garbage collector runs."""
 
-    __slots__ = ("age",)
-
-    def __init__(self, age: int) -> None:
-        self.age = age
+    age: int
 
 
 class TransactionKeyValue(Resource, TransactionKeySpace):

@@ -21,3 +21,5 @@ class ResultCursor:
         """Runs a statement and returns the cursor. Raises the errors of PEP 249."""
     def fetchall(self) -> list[tuple[Any, ...]]:
         """The rows that are left."""
+    def close(self) -> None:
+        """Closing twice is fine."""

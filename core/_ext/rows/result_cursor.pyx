@@ -55,3 +55,7 @@ cdef class ResultCursor:
         except Exception as error:
             self._raise(error)
             raise
+
+    def close(self):
+        """Closing twice is fine."""
+        self._result, self._is_closed = None, True

@@ -6,6 +6,7 @@ from phantomdb.core._ext.rows.row_expressions import ParameterTypes, RowExpressi
 from phantomdb.core._ext.storage.transaction import TransactionCore
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query.fast.attempts import Attempt
+from phantomdb.core.query.fast.prepared import PreparedQuery
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.session import Session
 from phantomdb.core.query.session_state import SessionState
@@ -35,6 +36,14 @@ class ReadRun(StatementRun):
     names: tuple[str, ...]
     types: tuple[Type, ...]
     read: Callable[[TransactionCore | None, Sequence[Any], bytes | None], Any]
+    def run(self, session: SessionState, parameters: Sequence[Any]) -> Result | None: ...
+
+class QueryRun(StatementRun):
+    """Runs `prepared`."""
+
+    names: tuple[str, ...]
+    types: tuple[Type, ...]
+    prepared: PreparedQuery
     def run(self, session: SessionState, parameters: Sequence[Any]) -> Result | None: ...
 
 class ChangeRun(StatementRun):

@@ -1,7 +1,7 @@
 """The work that each run of a fast statement repeats (core/query/fast/statements.py), without Python's interpreter.
 
     KnownTexts                   from a text to its fast statement
-    ReadRun, ChangeRun           test the session and its transaction, read or change, make the Result
+    ReadRun, QueryRun, ChangeRun test the session and its transaction, read or change, make the Result
     ValuesChange, QueryChange    the `apply` of a change: from parameters to the source rows of the row writer
     KeyQuery                     the query of a change that finds its row by the primary key
 """
@@ -13,6 +13,7 @@ from functools import partial
 from ..storage.transaction cimport TRANSACTION_OPEN, TransactionCore
 from ..storage.write_set cimport write_set_mark
 from .row_expressions import computed_rows
+from .row_operators import TooManyRows as _TooManyRows
 from .row_reader import STALE as _STALE
 from .writes import LoneChanges, fence
 
@@ -81,6 +82,41 @@ cdef class ReadRun(StatementRun):
                 if transaction.is_holding and not transaction.settle():
                     return None
         except _refusals:
+            return None
+        if found is None or found is _stale:
+            return None
+        return _result(self.names, self.types, found, None, self.tag, len(found))
+
+
+cdef class QueryRun(StatementRun):
+    """Runs `prepared`."""
+
+    cdef public object names, types, prepared
+
+    def run(self, session, parameters):
+        cdef TransactionCore core = None
+        cdef bint settles = False
+        cdef object transaction = None
+        values = self.fits(parameters)
+        if values is None or session.statement_timeout_s is not None or session.is_failed:
+            return None
+        rows = session.rows
+        if rows is not None:
+            transaction = rows.transaction
+            core, settles = transaction.core, transaction.settles
+            if not self.may_run_in(session, rows, settles):
+                return None
+        try:
+            if rows is None:
+                found = self.prepared.rows(None, values, None, self.version_row)
+            else:
+                found = self.prepared.rows(core, values, rows)
+                self.read_fences(rows, core, settles, False)
+                if transaction.is_holding and not transaction.settle():
+                    return None
+        except _refusals:
+            return None
+        except (_TooManyRows, AttributeError):               # the row executor raises these two as well
             return None
         if found is None or found is _stale:
             return None

@@ -11,10 +11,10 @@ twice as many after each failure, because the parameters of one run say little a
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core._ext.rows.row_operators import TooManyRows
+from phantomdb.core._ext.rows.plan_runs import PreparedRun
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query import plan
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.fast.statements import FastStatement
     from phantomdb.core.query.planning.figures import TableFigures
-    from phantomdb.core.tables.rows import RowTransaction
 
 Row = tuple[Any, ...]
 T = TypeVar("T")
@@ -38,17 +37,15 @@ PREPARED_QUERIES = 1000                  # in the cache
 MOST_PASSED = 64                         # runs that skip the row executor after one that gave up, at most
 
 
-class PreparedQuery:
+class PreparedQuery(PreparedRun):
     """A query prepared for one catalog. Any thread may run it."""
 
     def __init__(self, engine: QueryEngine, query: plan.Query, catalog: Catalog) -> None:
         self._engine, self.catalog, self.source = engine, catalog, query
         self.query = optimize(query)
-        self._plan: RowPlan | None = None
         self._forced: RowPlan | None = None
         self._is_planned = False
-        self._known: dict[int, TableFigures] = {}            # by table, when it was planned
-        self._passed = self._to_pass = 0
+        self._limits = ()
 
     @property
     def is_for_vector(self) -> bool:
@@ -69,39 +66,19 @@ class PreparedQuery:
         if not self._is_planned or self._is_stale():
             known: dict[int, TableFigures] = {}
             self._plan = executor.prepare(self.query, self.catalog, self._engine, core, known=known)
-            self._known = known
+            # New estimates take milliseconds, so a plan that reads as few rows as expected is kept until each row of a
+            # table could have changed.
+            self._changed = self._engine.figures.changed if known else {}
+            self._limits = tuple([(table, figures.changed_limit, figures.changed_limit + figures.row_count)
+                                  for table, figures in known.items()])
             self._is_planned = True
             self._passed = self._to_pass = 0
         return self._plan
 
-    def _is_stale(self) -> bool:
-        """Whether its tables have changed so much that another plan may be better. New estimates take milliseconds, so
-        a plan that reads as few rows as expected is kept until each row of a table could have changed."""
-        is_proven = self._plan is not None and not self._plan.has_overrun
-        for table, figures in self._known.items():
-            if self._engine.figures.changed.get(table, 0) > figures.changed_limit + is_proven * figures.row_count:
-                return True
-        return False
-
-    def rows(self, core: TransactionCore | None, parameters: Sequence[Any], *, rows: RowTransaction | None = None,
-             version: bytes | None = None, check: Callable[[], object] | None = None) -> Any:
-        """The result of RowPlan.run(); None: the vector executor must run it, or it needs `rows`, which are missing."""
-        row_plan = self._plan
-        if row_plan is None or self._is_stale():
-            row_plan = self.row_plan(core)
-        if row_plan is None or (row_plan.needs_rows and rows is None):
-            return None
-        if self._to_pass:
-            self._to_pass -= 1
-            return None
-        try:
-            result = row_plan.run(core, parameters, rows=rows, version=version, check=check)
-        except TooManyRows:
-            self._engine.shortcuts.missed("row_executor_gave_up")
-            self._to_pass = self._passed = min(2 * self._passed + 1, MOST_PASSED)
-            return None
-        self._passed = 0
-        return result
+    def _give_up(self) -> None:
+        """Called when a run has read too many rows."""
+        self._engine.shortcuts.missed("row_executor_gave_up")
+        self._to_pass = self._passed = min(2 * self._passed + 1, MOST_PASSED)
 
 
 class PreparedQueries:

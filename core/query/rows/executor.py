@@ -13,10 +13,11 @@ A RowPlan is cached as long as its catalog and its estimates are valid, so repea
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.rows.plan_runs import PlanRun
 from phantomdb.core._ext.rows.row_collectors import DistinctRows, SortRows
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_operators import ComputeRows, FilterRows, LimitRows, Operator, RowProgram, ValuesRows
@@ -37,7 +38,6 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.figures import TableFigures
-    from phantomdb.core.tables.rows import RowTransaction
 
 Row = tuple[Any, ...]
 # A statement with a higher estimated cost runs in the vector executor. The limit grows by a share of its tables' rows,
@@ -49,15 +49,14 @@ OVERRUN_FACTOR = 2                       # a run that reads this many times its 
 FILTER_FRACTION = 0.3                    # of the rows, assumed for a condition without statistics
 
 
-class RowPlan:
+class RowPlan(PlanRun):
     """A prepared query. Any thread may run it, since each run has its own program."""
 
     def __init__(self, preparer: _Preparer, root: PhysicalNode, read_limit: int | None) -> None:
         self._preparer, self._root = preparer, root
-        self.needs_rows = preparer.needs_rows  # whether a run needs the RowTransaction, and not only its core
-        self._idle: list[tuple[RowProgram, EvaluationContext]] = [self._program()]
+        self.needs_rows = preparer.needs_rows
+        self._idle = [self._program()]
         self.estimated_rows, self.cost = root.rows, root.cost
-        self.has_overrun = False                             # a run has read far more rows than estimated
         self._expected = OVERRUN_FACTOR * (root.cost + root.once)
         self.read_limit = read_limit
 
@@ -73,24 +72,6 @@ class RowPlan:
     def summary(self) -> NodeSummary:
         """The tree for EXPLAIN, with the operators of the program created last."""
         return self._root.summary()
-
-    def run(self, core: TransactionCore | None, parameters: Sequence[Any], *, rows: RowTransaction | None = None,
-            version: bytes | None = None, check: Callable[[], object] | None = None, is_profiled: bool = False,
-            may_give_up: bool = True) -> Any:
-        """The rows as a list, or STALE as from RowReader. `core`: an open transaction; None: read the latest commit.
-        TooManyRows: the run gave up, if it `may_give_up`."""
-        try:
-            program, context = self._idle.pop()
-        except IndexError:
-            program, context = self._program()
-        context.rows = rows
-        try:
-            return program.run(core, parameters, version, self.read_limit if may_give_up else None, check, is_profiled)
-        finally:
-            context.rows = None
-            if program.read_count > self._expected:
-                self.has_overrun = True
-            self._idle.append((program, context))
 
 
 def prepare(query: plan.Query, catalog: Catalog, engine: QueryEngine, core: TransactionCore | None = None, *,

@@ -1,0 +1,37 @@
+"""The work that each run of a prepared query repeats around its RowProgram, without Python's interpreter."""
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core._ext.rows.row_operators import RowProgram
+from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core.query.rows.executor import RowPlan
+from phantomdb.core.tables.rows import RowTransaction
+
+class PlanRun:
+    """The runs of a RowPlan, whose `_program()` makes another program when none is idle."""
+
+    read_limit: int | None
+    needs_rows: bool                     # a run needs the RowTransaction, and not only its core
+    has_overrun: bool                    # a run has read more than `_expected` rows
+    _expected: float
+    _idle: list[tuple[RowProgram, EvaluationContext]]
+    def run(self, core: TransactionCore | None, parameters: Sequence[Any], rows: RowTransaction | None = None,
+            version: bytes | None = None, check: Callable[[], object] | None = None, is_profiled: bool = False,
+            may_give_up: bool = True) -> Any:
+        """The rows as a list, or STALE as from RowReader. `core`: an open transaction; None: read the latest commit.
+        TooManyRows: the run gave up, if it `may_give_up`."""
+
+class PreparedRun:
+    """The runs of a PreparedQuery, which has `row_plan(core)` and `_give_up()`."""
+
+    _plan: RowPlan | None
+    _changed: Mapping[int, int]          # rows, by table
+    _limits: tuple[tuple[int, float, float], ...]            # (table, changes, changes if no run has overrun)
+    _passed: int
+    _to_pass: int
+    def _is_stale(self) -> bool:
+        """Whether a table has more changes than its limit, so that another plan may be better."""
+    def rows(self, core: TransactionCore | None, parameters: Sequence[Any], rows: RowTransaction | None = None,
+             version: bytes | None = None, check: Callable[[], object] | None = None) -> Any:
+        """The result of RowPlan.run(); None: the vector executor must run it, or it needs `rows`, which are missing."""

@@ -1,0 +1,59 @@
+"""The work that each run of a prepared query repeats around its RowProgram, without Python's interpreter."""
+from .row_operators import TooManyRows as _TooManyRows
+
+
+cdef class PlanRun:
+    """The runs of a RowPlan (core/query/rows/executor.py)."""
+
+    cdef public object read_limit
+    cdef public bint needs_rows, has_overrun
+    cdef public double _expected
+    cdef public list _idle
+
+    def run(self, core, parameters, rows=None, version=None, check=None, is_profiled=False, bint may_give_up=True):
+        try:
+            idle = self._idle.pop()
+        except IndexError:
+            idle = self._program()
+        program, context = idle
+        context.rows = rows
+        try:
+            return program.run(core, parameters, version, self.read_limit if may_give_up else None, check, is_profiled)
+        finally:
+            context.rows = None
+            if <double> program.read_count > self._expected:
+                self.has_overrun = True
+            self._idle.append(idle)
+
+
+cdef class PreparedRun:
+    """The runs of a PreparedQuery (core/query/fast/prepared.py)."""
+
+    cdef public PlanRun _plan
+    cdef public object _changed
+    cdef public tuple _limits
+    cdef public Py_ssize_t _passed, _to_pass
+
+    cpdef bint _is_stale(self) except -1:
+        cdef bint is_proven = self._plan is not None and not self._plan.has_overrun
+        for table, limit, proven_limit in self._limits:
+            if self._changed.get(table, 0) > (proven_limit if is_proven else limit):
+                return True
+        return False
+
+    def rows(self, core, parameters, rows=None, version=None, check=None):
+        cdef PlanRun plan = self._plan
+        if plan is None or self._is_stale():
+            plan = self.row_plan(core)
+        if plan is None or (plan.needs_rows and rows is None):
+            return None
+        if self._to_pass > 0:
+            self._to_pass -= 1
+            return None
+        try:
+            result = plan.run(core, parameters, rows, version, check)
+        except _TooManyRows:
+            self._give_up()
+            return None
+        self._passed = 0
+        return result
