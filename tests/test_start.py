@@ -32,7 +32,7 @@ STATEMENT = {
     "": "frontends",
     "core": "advisory_locks bounded frontends pattern query tables values version",
     "core._ext": "rows text values",
-    "core._ext.rows": "row_collectors row_expressions row_operators row_reader writes",
+    "core._ext.rows": "plan_runs row_collectors row_expressions row_operators row_reader statement_runs writes",
     "core._ext.text": "deep_calls sql_text",
     "core._ext.values": "document field_path key_tuple key_values objects record scalars",
     "core.catalog": "catalog codec maps objects sequences storage",

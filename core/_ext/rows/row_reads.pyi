@@ -1,5 +1,5 @@
 """Operators that read tables: a row by its key, a row by a unique index, the rows of a range."""
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import RowExpression
@@ -7,6 +7,8 @@ from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core._ext.rows.row_reader import RowReader
 from phantomdb.core._ext.storage.transaction import TransactionCore
 from phantomdb.core._ext.values.key_tuple import KeyCodec
+from phantomdb.core.query.fast.statements import Operand
+from phantomdb.core.tables.index_layout import OrderedKeys
 
 class PointRead(Operator):
     """The row of a table whose key has the values of `key`, at `base` of the frame, if all `tests` are true.
@@ -43,6 +45,18 @@ class RangeRead(Operator):
                  bounds: tuple[bool, bool] | tuple[()] | None, tests: Iterable[RowExpression], base: int,
                  is_reverse: bool, first_rows: int = 0, array_mark: bytes | None = None, label: Any = None
                  ) -> None: ...
+
+class RangeQuery:
+    """A query that is one range of `keys`, which are those of an index or of the table. `equal` gives the leading
+    values from the parameters; `low` and `high` bound the next value."""
+
+    def __init__(self, reader: RowReader, keys: OrderedKeys, is_index: bool,
+                 equal: Callable[[Sequence[Any]], tuple[Any, ...]], low: Operand | None, high: Operand | None,
+                 low_inclusive: bool, high_inclusive: bool, limit: Operand | None, is_reverse: bool) -> None: ...
+    def __call__(self, core: TransactionCore | None, parameters: Sequence[Any], version: bytes | None) -> Any:
+        """The rows, or STALE as from RowReader. None: the limit is invalid."""
+    def few(self, core: TransactionCore | None, parameters: Sequence[Any], version: bytes | None) -> Any:
+        """The same for callers that must not block; None also if there are more than 100 rows."""
 
 def sample_rows(reader: RowReader, core: TransactionCore | None, start: bytes, stop: bytes, most: int, sample_size: int
                 ) -> tuple[int, int, bytes, list[tuple[Any, ...]]]:

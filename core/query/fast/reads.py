@@ -9,10 +9,11 @@ from __future__ import annotations
 
 from functools import partial
 
+from phantomdb.core._ext.rows.row_reads import RangeQuery
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.fast.parts import NotFast, Preparer, SimpleScan, column_of, operand_of, simple_scan_of
-from phantomdb.core.query.fast.statements import FastRead, FastStatement, RangeRead, are_exact, read_by_key, values_of
+from phantomdb.core.query.fast.statements import FastRead, FastStatement, are_exact, read_by_key, values_of
 from phantomdb.core.query.planning.access import Access
 from phantomdb.core.query.planning.optimizer import conjuncts
 
@@ -28,11 +29,12 @@ class ReadPreparer(Preparer):
         equal = [operand_of(expression) for expression in access.equal]
         if access.is_unique and access.index is None and layout.keys.is_plain and simple.limit is None:
             return FastRead(self.catalog, self.tag, are_exact(equal), query, read_by_key(reader.get, equal))
-        index = None if access.index is None else layout.index(access.index.id)
+        keys = layout.keys if access.index is None else layout.index(access.index.id).keys
         low, high = (None if bound is None else operand_of(bound.expression) for bound in (access.low, access.high))
-        read = RangeRead(reader, layout, index, values_of(equal), low, high,
-                         access.low is None or access.low.is_inclusive, access.high is None or access.high.is_inclusive,
-                         simple.limit, _is_reverse(layout.table, access, simple))
+        read = RangeQuery(reader, keys, access.index is not None, values_of(equal), low, high,
+                          access.low is None or access.low.is_inclusive,
+                          access.high is None or access.high.is_inclusive,
+                          simple.limit, _is_reverse(layout.table, access, simple))
         used = [operand for operand in (*equal, low, high, simple.limit) if operand is not None]
         return FastRead(self.catalog, self.tag, are_exact(used), query, read)
 

@@ -31,17 +31,13 @@ from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.query.result import Result
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.row_reader import RowReader
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.query.session_state import SessionState
-    from phantomdb.core.tables.index_layout import IndexLayout
-    from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
 
 Row = tuple[Any, ...]
 Parameters = Sequence[Any]
-FEW = 100                                # rows that may be read while others wait
 
 # Errors of values and the store, which the general path will raise again in their final form.
 FALLBACK_ERRORS = (PhantomError, TypeError, ValueError, ArithmeticError, LookupError, FieldMismatch, NeedsSession)
@@ -124,7 +120,7 @@ class FastRead(ReadRun, FastStatement):
 
     def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
         attempt.use(self.used, self.fences)
-        read = self.read.few if isinstance(self.read, RangeRead) else self.read
+        read = getattr(self.read, "few", self.read)          # of a RangeQuery
         rows = read(attempt.core, parameters, None)
         return None if rows is None else Result(self.names, self.types, rows, None, self.tag, len(rows))
 
@@ -135,49 +131,6 @@ def read_by_key(read: Callable[..., Any], key: Sequence[Operand]) -> Callable[..
         return read
     values = values_of(key)
     return lambda core, parameters, version: read(core, values(parameters), version)
-
-
-@dataclass(slots=True)
-class RangeRead:
-    """A range of the primary key (`index` None) or of an index."""
-
-    reader: RowReader
-    layout: TableLayout
-    index: IndexLayout | None
-    equal: Callable[[Parameters], Row]
-    low: Operand | None
-    high: Operand | None
-    low_inclusive: bool
-    high_inclusive: bool
-    limit: Operand | None
-    is_reverse: bool
-
-    def __call__(self, core: TransactionCore | None, parameters: Parameters, version: bytes | None) -> Any:
-        return self._read(core, parameters, version, None)
-
-    def few(self, core: TransactionCore | None, parameters: Parameters, version: bytes | None) -> Any:
-        """The same for callers that must not block; None also if there are more than FEW rows."""
-        rows = self._read(core, parameters, version, FEW + 1)
-        return None if rows.__class__ is list and len(rows) > FEW else rows
-
-    def _read(self, core: TransactionCore | None, parameters: Parameters, version: bytes | None, most: int | None
-              ) -> Any:
-        equal = self.equal(parameters)
-        low = None if self.low is None else self.low.of(parameters)
-        high = None if self.high is None else self.high.of(parameters)
-        limit = None if self.limit is None else self.limit.of(parameters)
-        if limit is not None and (limit.__class__ is not int or not 0 <= limit < 1 << 63):
-            return None
-        if most is not None:
-            limit = most if limit is None else min(most, limit)
-        if None in equal or (low is None and self.low is not None) or (high is None and self.high is not None):
-            # nothing equals NULL; the read still checks the other values and the catalog
-            limit = 0
-        keys = self.layout.keys if self.index is None else self.index.keys
-        start, stop = keys.range(equal, low, high, low_inclusive=self.low_inclusive, high_inclusive=self.high_inclusive)
-        if self.index is None:
-            return self.reader.range(core, start, stop, limit, self.is_reverse, version)
-        return self.reader.through(core, keys.codec, start, stop, limit, self.is_reverse, version)
 
 
 # -------------------------------------------------------------------- changes

@@ -13,8 +13,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.document_rows import STALE
+from phantomdb.core._ext.rows.row_reads import RangeQuery
 from phantomdb.core.instance import KV_PREFIX
-from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement, RangeRead
+from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
 from phantomdb.protocol._ext.quick_changes import QuickChanges
 from phantomdb.protocol.answers import Done, Rows, Wire
 from phantomdb.protocol.values import codec
@@ -69,7 +70,7 @@ class QuickCalls:
         fast: FastStatement | None = self._calls.sql.known(text, parameters)
         classes = None if fast is None or fast.is_exact else tuple(map(type, parameters))
         if type(fast) is FastRead:
-            if isinstance(read := fast.read, RangeRead):
+            if isinstance(read := fast.read, RangeQuery):
                 fast = copy.copy(fast)
                 fast.read = read.few
             self._answers.learn(number, classes, fast.read, fast.version_row, fast.tag, partial(self._inside, fast))
