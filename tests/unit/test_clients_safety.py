@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import errno
+import select
 import socket
 import subprocess
 import sys
@@ -423,16 +424,20 @@ def test_a_client_that_sends_too_much_at_once_waits(served: Served) -> None:
         def send() -> None:
             for number in range(2, count):
                 line.send([number, "sql", "SELECT length(?)", [text]])
+                while line.transport.unsent:                 # send() keeps what the socket does not take at once
+                    select.select([], [line.socket], [])
+                    line.transport.flush()
 
         sender = threading.Thread(target=send)
         sender.start()
-        sender.join(0.5)
-        assert isinstance(peer, Peer) and sender.is_alive(), "the rest stays with the client"
+        assert isinstance(peer, Peer)
+        until(lambda: peer.is_paused)
+        assert sender.is_alive(), "the rest stays with the client"
         assert peer._waiting_bytes <= WAITING_BYTES + 2 * len(text)
         db.sql("SELECT pg_advisory_unlock(1)")
+        sender.join()
         for number in range(1, count):
             assert line.answer(number)[1] == "rows"
-        sender.join()
         line.close()
 
 
