@@ -109,7 +109,7 @@ class Names:
 
     def virtual(self, name: str, schema: str) -> Any:
         """A table of information_schema or pg_catalog; pg_catalog is searched without being named."""
-        from phantomdb.core.catalog.virtual import find
+        from phantomdb.core.catalog.system import find
         return find(schema or "pg_catalog", name)
 
 

@@ -9,7 +9,7 @@ from starlette.responses import Response
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Database, Schema, Table, View
 from phantomdb.core.catalog.references import path_of, relations_from
-from phantomdb.core.catalog.virtual_objects import default_of, index_definition, index_part
+from phantomdb.core.catalog.system.objects import default_of, index_definition, index_part
 from phantomdb.core.query.planning.counts import row_count
 from phantomdb.server.json_values import encode
 from phantomdb.server.operations import JSON, Call, HttpOperation

@@ -9,9 +9,8 @@ from sql_tools import sql_database
 from definition_tools import Sql
 
 import phantomdb
-from phantomdb.core.catalog import virtual
-from phantomdb.core.catalog.virtual_table import TABLES
-from phantomdb.core.catalog.virtual_types import TYPES, format_type, oid_of_name, type_modifier, type_oid
+from phantomdb.core.catalog import system
+from phantomdb.core.catalog.system.types import TYPES, format_type, oid_of_name, type_modifier, type_oid
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import QueryError, UndefinedColumn, UndefinedTable
 from phantomdb.core.query.functions.registry import resolve
@@ -42,10 +41,10 @@ def sql() -> Sql:
 def rows(sql: Sql, name: str, **wanted: Any) -> list[dict[str, Any]]:
     """The rows of a virtual table with these values."""
     schema, _, plain = name.rpartition(".")
-    table = virtual.find(schema, plain)
+    table = system.find(schema, plain)
     assert table is not None
     names = [column for column, _ in table.columns]
-    made = [dict(zip(names, row, strict=True)) for row in table.rows(virtual.VirtualContext(sql.catalog, "main"))]
+    made = [dict(zip(names, row, strict=True)) for row in table.rows(system.VirtualContext(sql.catalog, "main"))]
     return [row for row in made if all(row[key] == value for key, value in wanted.items())]
 
 
@@ -61,18 +60,18 @@ def call(sql: Sql, name: str, *arguments: Any) -> Any:
 def test_every_table_gives_values_of_its_types(sql: Sql) -> None:
     classes: dict[Kind, type] = {Kind.BOOL: bool, Kind.INT: int, Kind.TEXT: str, Kind.FLOAT: float, Kind.ARRAY: list,
                                  Kind.INTERVAL: Interval}
-    for name, table in TABLES.items():
+    for name, table in system.all_tables().items():
         assert table.name == name
-        for row in table.rows(virtual.VirtualContext(sql.catalog, "main")):
+        for row in table.rows(system.VirtualContext(sql.catalog, "main")):
             assert len(row) == len(table.columns)
             for (column, type_), value in zip(table.columns, row, strict=True):
                 assert value is None or type(value) is classes[type_.kind], (name, column, value)
 
 
 def test_find() -> None:
-    assert virtual.find("", "pg_class") is virtual.find("pg_catalog", "pg_class") is not None
-    assert virtual.find("information_schema", "pg_class") is None
-    assert virtual.find("pg_catalog", "tables") is None
+    assert system.find("", "pg_class") is system.find("pg_catalog", "pg_class") is not None
+    assert system.find("information_schema", "pg_class") is None
+    assert system.find("pg_catalog", "tables") is None
 
 
 def test_object_ids_are_distinct_and_stay(sql: Sql) -> None:

@@ -12,11 +12,11 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from phantomdb.core.catalog import virtual_objects as o
+from phantomdb.core.catalog.system import objects as o
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.objects import Column, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
-from phantomdb.core.catalog.virtual_types import TYPES, format_type, oid_of_name
+from phantomdb.core.catalog.system.types import TYPES, format_type, oid_of_name
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import FeatureNotSupported, UndefinedColumn, UndefinedObject, UndefinedTable
 from phantomdb.core.query.functions.numbers import scalar

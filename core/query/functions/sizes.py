@@ -8,7 +8,7 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.core.catalog import virtual_objects as o
+from phantomdb.core.catalog.system import objects as o
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.pattern import pattern
 from phantomdb.core.query import context

@@ -61,9 +61,9 @@ def table_function(preparer: Preparer, node: plan.TableFunction) -> PhysicalNode
 
 def virtual_table(preparer: Preparer, node: plan.VirtualTable) -> PhysicalNode:
     """A table of pg_catalog or information_schema, in a query that the vector executor cannot run."""
-    from phantomdb.core.catalog import virtual
+    from phantomdb.core.catalog import system
     schema, _, name = node.name.rpartition(".")
-    table, columns = virtual.find(schema, name), tuple([item.column for item in node.columns])
+    table, columns = system.find(schema, name), tuple([item.column for item in node.columns])
     assert table is not None
 
     def make(assembly: Assembly) -> Operator:
@@ -72,7 +72,7 @@ def virtual_table(preparer: Preparer, node: plan.VirtualTable) -> PhysicalNode:
         def call(_frame: Sequence[Any]) -> Any:
             if key not in evaluation.kept:
                 fields = partial(preparer.engine.fields.columns, rows=evaluation.rows)
-                rows = table.rows(virtual.VirtualContext(preparer.catalog, context.current().database, columns=fields))
+                rows = table.rows(system.VirtualContext(preparer.catalog, context.current().database, columns=fields))
                 evaluation.kept[key] = [tuple([row[item.stored] for item in node.columns]) for row in rows]
             return evaluation.kept[key]
 

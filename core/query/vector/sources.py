@@ -70,12 +70,12 @@ class TransactionSource:
 
     def _virtual(self, node: plan.VirtualTable) -> pa.Table:
         """A table made from the catalog."""
-        from phantomdb.core.catalog import virtual
+        from phantomdb.core.catalog import system
         from phantomdb.core.query.vector.arrow_rows import table_of
         schema, _, name = node.name.rpartition(".")
-        table = virtual.find(schema, name)
+        table = system.find(schema, name)
         assert table is not None
-        rows = list(table.rows(virtual.VirtualContext(
+        rows = list(table.rows(system.VirtualContext(
             self.rows.catalog, self.database, columns=partial(self.engine.fields.columns, rows=self.rows))))
         if not node.columns:
             return table_of(["nothing"], [BYTES], [(b"",)] * len(rows))

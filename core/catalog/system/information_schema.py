@@ -4,11 +4,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from phantomdb.core.catalog import virtual_objects as o
+from phantomdb.core.catalog.system import objects as o
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Column, Schema, Sequence, Table, View
 from phantomdb.core.catalog.views import is_updatable
-from phantomdb.core.catalog.virtual_table import Row, VirtualContext, table
-from phantomdb.core.catalog.virtual_types import type_row
+from phantomdb.core.catalog.system.table import Row, VirtualContext, table
+from phantomdb.core.catalog.system.types import type_row
 from phantomdb.core.values import Kind, Type
 
 _CONSTRAINT_KINDS = {"p": "PRIMARY KEY", "u": "UNIQUE", "c": "CHECK", "f": "FOREIGN KEY"}

@@ -14,7 +14,7 @@ from typing import Any
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Column, Table
-from phantomdb.core.catalog.virtual_types import COLUMN_TYPES
+from phantomdb.core.catalog.system.types import COLUMN_TYPES
 from phantomdb.core.values import Kind, Type, Value
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 import datetime
 from collections.abc import Iterator
 
-from phantomdb.core.catalog import virtual_objects as o
+from phantomdb.core.catalog.system import objects as o
 from phantomdb.core.catalog.objects import Sequence, View
-from phantomdb.core.catalog.virtual_table import Row, VirtualContext, table
+from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.query.context import current
 from phantomdb.core.query.values import time_zones
 from phantomdb.core.values import Interval

@@ -4,11 +4,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from phantomdb.core.catalog import virtual_objects as o
+from phantomdb.core.catalog.system import objects as o
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Action, Column, Index, IndexState, Sequence, Table, View
-from phantomdb.core.catalog.virtual_table import Row, VirtualContext, empty, table
-from phantomdb.core.catalog.virtual_types import (
+from phantomdb.core.catalog.system.table import Row, VirtualContext, empty, table
+from phantomdb.core.catalog.system.types import (
     TYPES, TypeRow, enumeration_row, type_modifier, type_oid, type_row,
 )
 from phantomdb.core.values import Enumeration, Kind, Type
