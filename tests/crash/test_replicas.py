@@ -14,6 +14,7 @@ from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.errors import CorruptionError, NewerFormat
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.tree import Edit
 from phantomdb.core.storage.verification import operations_of
 
 OPTIONS: dict[str, Any] = {**SMALL, "memtable_bytes": 1 << 20, "value_threshold_bytes": 300,
@@ -207,3 +208,19 @@ def test_flipped_bits_are_noticed_or_of_no_account() -> None:
                 assert error.path == f"/db/{name}", f"byte {offset} of {name}: the error names {error.path}"
                 outcomes["refused"] += 1
     assert min(outcomes.values()) > 10
+
+
+def test_a_replica_opens_after_losing_entries_that_others_had_committed() -> None:
+    """The manifest then forbids reads below a timestamp that is newer than anything on this disk."""
+    life = Life(0)
+    life.write()
+    life.sync()
+    store = life.node.db.store
+    store.manifest.append(Edit(gc_floor_ts=life.node.log.last + 1000))
+    image = life.disk.crash_image("kept")
+    store.abandon()
+    node = Node(image)
+    node.log.commit(node.log.last)
+    with node.db.kv.snapshot_at(node.db.timestamp) as snapshot:
+        assert dict(snapshot.scan()) == {key: value for _, key, value in life.history if key}
+    node.db.store.abandon()

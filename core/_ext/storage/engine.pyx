@@ -567,11 +567,13 @@ cdef class Engine:
 
     cdef int open_snapshot(self, uint64_t at_ts, uint64_t *ts) noexcept nogil:
         cdef uint64_t *grown
+        cdef uint64_t newest
         cdef size_t i
         cdef int status = 0
         mutex_lock(&self.snapshot_mutex)
-        if at_ts == 0:
-            at_ts = load_u64(&self.visible_ts)
+        newest = load_u64(&self.visible_ts)
+        if at_ts == 0 or at_ts >= newest:                   # after a power cut a replica's floor may be above it
+            at_ts = newest
         elif at_ts < self.gc_floor_ts:
             status = SNAPSHOT_TOO_OLD                       # unless an open snapshot has preserved its versions
             for i in range(self.snapshot_count):
@@ -580,8 +582,6 @@ cdef class Engine:
                     break
             if status < 0:
                 fail(SNAPSHOT_TOO_OLD, NULL, NULL, <uint64_t> NO_OFFSET)
-        elif at_ts > load_u64(&self.visible_ts):
-            at_ts = load_u64(&self.visible_ts)
         if status == 0 and self.snapshot_count == self.snapshot_capacity:
             grown = <uint64_t *> realloc(self.snapshots, (self.snapshot_capacity * 2 + 16) * sizeof(uint64_t))
             if grown == NULL:
