@@ -1,4 +1,5 @@
-"""Sends and receives checkpoints in a separate thread, because the loop must not wait for files."""
+"""Sends and receives checkpoints in a separate thread, because the loop must not wait for files. The thread runs
+only while there is something to copy."""
 from __future__ import annotations
 
 import logging
@@ -13,6 +14,7 @@ from phantomdb.cluster.checkpoints import (
 from phantomdb.core.errors import PhantomError
 
 TICK_S = 0.2
+IDLE_S = 2.0                         # after which the thread ends
 
 
 class Copying:
@@ -28,31 +30,52 @@ class Copying:
         self._bytes_per_second = bytes_per_second
         self._messages: SimpleQueue[CheckpointMessage | None] = SimpleQueue()
         self._fetch: Fetch | None = None
-        self.thread = threading.Thread(target=self._run, name="phantomdb-copying", daemon=True)
+        self._mutex = threading.Lock()                       # guards the next two
+        self._thread: threading.Thread | None = None
+        self._is_stopped = False
 
     def receive(self, message: CheckpointMessage) -> None:
         self._messages.put(message)
+        self._start()
 
     def fetch_from(self, leader: int) -> None:
         """Called when this leader says that the node is behind."""
         fetch = self._fetch
         if fetch is None or (fetch.source != leader and not fetch.is_done):
             self._fetch = Fetch(self.replica, leader, self.target)
+            self._start()
 
     def resume(self) -> None:
         """Called when the received checkpoint has been installed or is no longer needed."""
         self._fetch = None
 
     def stop(self) -> None:
+        with self._mutex:
+            thread, self._is_stopped = self._thread, True
         self._messages.put(None)
-        self.thread.join()
+        if thread:
+            thread.join()
+
+    def _start(self) -> None:
+        with self._mutex:
+            if self._thread is None and not self._is_stopped:
+                self._thread = threading.Thread(target=self._run, name="phantomdb-copying", daemon=True)
+                self._thread.start()
+
+    def _retires(self) -> bool:
+        with self._mutex:
+            if self._fetch is None and self._messages.empty():
+                self._thread = None
+            return self._thread is None
 
     def _run(self) -> None:
-        while True:
+        used = monotonic()
+        while monotonic() < used + IDLE_S or not self._retires():
             try:
                 message = self._messages.get(timeout=TICK_S)
                 if message is None:
                     return
+                used = monotonic()
             except Empty:
                 message = None
             try:

@@ -29,6 +29,8 @@ class Leader:
         settings = raft.settings
         self.rounds = Rounds(settings.election_min_s * LEASE_SHARE if settings.lease_reads else 0)
         self.next_round = now
+        self.is_quiet = False
+        self._used = now                                     # when it last had an entry, a read or a lost follower
         self.peers: dict[int, Peer] = {}
         self.safe = 0                                        # the last entry on this replica's own disk
         self.syncing: deque[tuple[int, int]] = deque()       # (last entry, `written` with it)
@@ -51,16 +53,17 @@ class Leader:
         self.term_index.add(Section(index, self.raft.term, members, index))
         self.peers = {replica: self.peers.get(replica) or Peer(replica, before, now)
                       for replica in members.all if replica != self.raft.replica}
-        self._grow()
+        self._grow(now)
         return index
 
-    def _grow(self) -> None:
+    def _grow(self, now: float) -> None:
         """Take note of what commits have appended since the last turn."""
         last, written = self.log.last, self.log.written      # in this order: `written` has to cover `last`
         if last > (self.uncommitted[-1][0] if self.uncommitted else self.raft.committed):
             self.term_index.newest.last = last
             self.syncing.append((last, written))
             self.uncommitted.append((last, written))
+            self.stay_awake(now)
 
     @property
     def uncommitted_bytes(self) -> int:
@@ -114,7 +117,7 @@ class Leader:
 
     def turn(self, now: float) -> bool:
         """Commit, and send what is due. False: the group goes on without this replica."""
-        self._grow()
+        self._grow(now)
         self._commit()
         raft = self.raft
         if raft.committed >= self.term_index.newest.index:
@@ -140,10 +143,21 @@ class Leader:
         return True
 
     def _begin_round(self, now: float) -> None:
-        self.next_round = now + self.raft.settings.heartbeat_s
+        settings, last = self.raft.settings, self.term_index.newest.last
+        self.is_quiet = 0 < settings.quiet_s <= now - self._used and not self.syncing and all(
+            peer.match == last and not (peer.waits or peer.is_lost) for peer in self.peers.values())
+        # The quiet groups of a node begin their rounds together, so that they share frames.
+        self.next_round = ((now // settings.quiet_s + 1) * settings.quiet_s if self.is_quiet else
+                           now + settings.heartbeat_s)
         number = self.rounds.begin(now)
         for peer in self.peers.values():
             self.raft.send(self.heartbeat(peer, number))
+
+    def stay_awake(self, now: float) -> None:
+        """Keep to frequent heartbeats, and so keep the lease, for another `quiet_s`."""
+        self._used = now
+        if self.is_quiet:
+            self.is_quiet, self.next_round = False, now
 
     def heartbeat(self, peer: Peer, number: int) -> Heartbeat:
         raft, index = self.raft, self.term_index
@@ -204,6 +218,7 @@ class Leader:
     # ---- reads -----------------------------------------------------------------------------------
 
     def read(self, replica: int, number: int, now: float) -> None:
+        self.stay_awake(now)
         if self.rounds.read(replica, number, now):
             self.next_round = now
 
@@ -223,6 +238,7 @@ class Leader:
         """Begin a change of members or of their format. Return the index whose commit confirms that the change has
         begun."""
         members = self.raft.members
+        self.stay_awake(now)
         if members.outgoing or self.raft.committed < max(self.term_index.newest.index, self.first):
             raise ChangeRefused("another change is under way, or this leader is new: try again soon")
         if not voters:
@@ -260,6 +276,7 @@ class Leader:
     # ---- handing over ----------------------------------------------------------------------------
 
     def transfer(self, transferee: int, now: float) -> None:
+        self.stay_awake(now)
         transferee = transferee or self._best()
         if transferee not in self.raft.members.voters or transferee == self.raft.replica:
             raise ChangeRefused(f"replica {transferee} is not one of the other voters")

@@ -2,6 +2,8 @@
 
 A replica's number is never reused: a machine that lost its disk returns under a new one, since the old one may have
 voted. A node that wants to join draws a number above `newest_id`, stores it in its folder, and then asks.
+That is its number as a node, and as a replica of the root. In a group of spread tables one node may have several
+replicas in turn, so there a number is a serial times SERIAL_STEP plus the node: 2000003 is on node 3.
 
 Voters change by joint consensus only: while `outgoing` is not empty, a decision needs a majority of the new voters
 and a majority of the outgoing ones.
@@ -16,7 +18,13 @@ from msgspec import Struct
 N = TypeVar("N", int, float)
 
 MEMBERS_MAX = 64                     # voters, outgoing and learners together
-FORMAT = 1                           # the newest format of data between nodes that this version reads
+FORMAT = 2                           # the newest format of data between nodes that this version reads
+FORMAT_OF_GROUPS = 2                 # from which on there are spread tables, and the frames of frames.py
+SERIAL_STEP = 1_000_000
+
+
+def node_of(replica: int) -> int:
+    return replica % SERIAL_STEP
 
 
 class Members(Struct, frozen=True, array_like=True):

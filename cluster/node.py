@@ -1,94 +1,95 @@
-"""A running replica: one thread drives Raft, the engine's log and the network, and a second one syncs the disk.
+"""A running node: one thread drives Raft for the root and for all groups that the node holds, over one transport.
 
-    commits of any thread --eventfd--+                          +--> messages to the other nodes
-    messages ----------ZeroMQ--------+--> step, tick, turn -----+--> what is committed becomes visible
-    the disk has synced --eventfd----+                          +--> a sync, when something was written
+    commits of any thread --eventfd--+                              +--> a frame for each other node
+    messages ----------ZeroMQ--------+--> step, tick, turn of each -+--> what is committed becomes visible
+    a disk has synced ----eventfd----+    replica that is due       +--> a sync, when something was written
 
-The loop never waits for the disk, so heartbeats do not either. It only pauses while a checkpoint replaces the database,
-and then this node is far behind and no other relies on it.
+The loop never waits for a disk, so heartbeats do not either.
 """
 from __future__ import annotations
 
-import logging
 import os
 import threading
 import time
-from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import closing, suppress
 from functools import partial
 from math import ceil
-from typing import TypeVar
+from typing import Protocol, TypeVar
 
 import zmq
 
-from phantomdb.cluster.checkpoints import Checkpoint, CheckpointMessage
-from phantomdb.cluster.commit_times import CommitTimes
-from phantomdb.cluster.copying import Copying
+from phantomdb.cluster import members
+from phantomdb.cluster.checkpoints import CheckpointMessage
+from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Report, Request
 from phantomdb.cluster.key_renewal import KeyRenewal
 from phantomdb.cluster.keys import KeyMessage, KeySet
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.members import Members
-from phantomdb.cluster.messages import Append
-from phantomdb.cluster.raft import Raft, Turn
+from phantomdb.cluster.messages import Message
+from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Settings
-from phantomdb.cluster.store_checkpoints import IncomingCheckpoint, OutgoingCheckpoints
+from phantomdb.cluster.replica import ROOT, LocalReplica, Replace
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.transport import Transport
-from phantomdb.core.errors import NotLeader
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.cluster.work import Work
 
 T = TypeVar("T")
 TICK_S = 0.05
 HELD_UP_S = 5.0                      # how long to wait for a silent but connected node: a long query may hold its GIL
-ANSWER_S = 0.5                       # how long a follower waits for the leader's read index
-PROLONG_S = 1.0                      # between two extensions of the time that commits wait for a majority
-logger = logging.getLogger("phantomdb.cluster")
+QUIET_S = 2.0                        # between the heartbeats of an idle group
 
 
-def begin_group(log: StoreLog, replica: int) -> None:
-    """Begin a group of which this replica is the only member. Others join it with logs that have no entry."""
-    log.lead(0, Members((replica,), newest_id=replica))
+class Service(Protocol):
+    """What runs in a node's loop beside consensus, and talks to its like on other nodes by Transport.send_request().
+    No method may block or raise."""
+
+    def receive(self, sender: int, body: memoryview, now: float) -> None:
+        """A frame from that node. Frames may be lost, and small ones overtake large ones."""
+
+    def tick(self, there: set[int], now: float) -> None:
+        """Every TICK_S. `there`: the other nodes that have been connected since the last tick."""
+
+    def turn(self, now: float) -> None:
+        """At the end of each pass, after what was committed has become visible."""
+
+
+def begin_group(log: StoreLog, *voters: int) -> None:
+    """Write a group's first entry, which is the same for all these founders. Others join with empty logs."""
+    log.lead(0, Members(voters, newest_id=max(voters), format=members.FORMAT))
     log.follow()
     log.sync()
 
 
 class Node:
-    """Runs from start() to stop(). When consensus or the disk fails it stops by itself, and `failure` says why.
+    """Runs from start() to stop(). When consensus or a disk fails it stops by itself, and `failure` says why.
 
-    The loop's thread calls `replace` when a checkpoint has to replace the database. It must close the database, call
-    install() with the closed store, reopen the database, and return the new store."""
+    `number`, `log` and `replace` are those of its replica of the root (replica.py), and so are `raft`, call() and
+    catch_up()."""
 
-    def __init__(self, replica: int, log: StoreLog, transport: Transport,
-                 replace: Callable[[IncomingCheckpoint], LocalStore], *, lease_reads: bool = True) -> None:
-        settings = Settings(held_up_s=HELD_UP_S, lease_reads=lease_reads)
-        self.raft = Raft(replica, log, time.monotonic(), settings)           # for the loop's thread alone
-        self.log = log
-        self.transport = transport
+    def __init__(self, number: int, log: StoreLog, transport: Transport, replace: Replace, *, lease_reads: bool = True
+                 ) -> None:
+        self.number, self.transport = number, transport
+        transport.node = number
         self.failure: BaseException | None = None
-        self.commit_times = CommitTimes()
-        self._waker = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
-        self._calls: deque[Callable[[], object]] = deque()                   # from other threads
-        self._reads: dict[int, Future[None]] = {}
-        self._ready: list[tuple[int, Future[None]]] = []                     # reads, and the entry they wait for
-        self._read_number = int.from_bytes(os.urandom(7), "little")         # random, so that a restart reuses no number
-        self._visible = 0
-        self._is_recovering = False
-        self._prolonged = time.monotonic()
         self.key_renewal: KeyRenewal | None = None
-        self._arrival = IncomingCheckpoint(log.store.file_system, log.store.directory)
-        self._copying = Copying(
-            replica, OutgoingCheckpoints(log.store), self._arrival, self._send_checkpoint_message, self._note_arrival,
-            log.store.options.compaction_bytes_per_second)
-        self._replace = replace
-        self._arrived: Checkpoint | None = None                              # waits to replace the database
-        self._is_ending = self._is_syncing = False
-        self.is_frozen = False                               # see freeze()
-        self._sync_due = threading.Lock()                    # released when a sync is due
-        self._sync_due.acquire()
-        self._threads = [threading.Thread(target=self._work, args=(work,), name=f"phantomdb-{name}", daemon=True)
-                         for name, work in (("raft", self._drive), ("raft-disk", self._sync))]
+        self.there: set[int] = set()                         # the other nodes that were connected at the last tick
+        self.on_report: Callable[[Report], object] = lambda _report: None
+        self.on_unknown_group: Callable[[], object] = lambda: None           # a message for a replica that is not here
+        self._work = Work(self._fail)
+        self.post, self.wake = self._work.post, self._work.wake
+        self._lease_reads = lease_reads
+        self.root = LocalReplica(ROOT, number, log, Settings(held_up_s=HELD_UP_S, lease_reads=lease_reads), replace,
+                                 self._work, transport.send_checkpoint_message)
+        self.raft, self.log = self.root.raft, log
+        self.replicas = {ROOT: self.root}                    # by group; replaced as a whole, so any thread may read it
+        self._service: Service | None = None
+        self._watchers: list[Callable[[LocalReplica], object]] = []
+        self._poller = zmq.Poller()
+        self._by_waker: dict[object, LocalReplica] = {}
+        self._is_ending = False
+        self._thread = threading.Thread(target=self._drive, name="phantomdb-raft", daemon=True)
 
     def keep_keys(self, keys: KeySet, save: Callable[[KeySet], None]) -> None:
         """Take part in renewals of the keys; call it before start(). `save` stores them durably, or raises OSError."""
@@ -99,235 +100,184 @@ class Node:
         self.transport.use_keys(keys.all)
         self.key_renewal = KeyRenewal(self.raft, keys, adopt, self.transport.send_key_message)
 
+    def attach(self, service: Service) -> None:
+        self._service = service
+
+    def watch(self, changed: Callable[[LocalReplica], object]) -> None:
+        """Have the loop call this with each replica whose `is_leading` has changed. It must neither block nor raise."""
+        self._watchers.append(changed)
+
     def start(self) -> None:
-        self.log.replica.set_wake_fd(self._waker)
-        for thread in (*self._threads, self._copying.thread):
-            thread.start()
+        self._begin(self.root)
+        self._thread.start()
 
     def stop(self) -> None:
-        self._end()
-        self._copying.stop()
-        for thread in self._threads:
-            thread.join()
-        self.log.replica.set_wake_fd(-1)
-        self.log.follow()
-        self.transport.close()                               # it may never have started
-        os.close(self._waker)
-
-    def hand_over(self, timeout_s: float = 2) -> bool:
-        """Hand leadership over before a planned stop, so that the others need not wait for an election timeout. Return
-        whether this node has stopped leading."""
-        deadline = time.monotonic() + timeout_s
-        with suppress(ChangeRefused):                        # it does not lead, or is alone
-            self.call(lambda raft, now: raft.transfer(0, now), timeout_s)
-        while self.raft.leading and time.monotonic() < deadline:
-            time.sleep(TICK_S / 3)
-        return not self.raft.leading
+        """The stores stay open."""
+        self._is_ending = True
+        self.wake()
+        if self._thread.ident is not None:
+            self._thread.join()
+        self._work.join()
+        for replica in self.replicas.values():
+            replica.stop()
+            replica.close()
+        self.transport.close()
 
     def call(self, function: Callable[[Raft, float], T], timeout_s: float | None = 10) -> T:
-        """Have the loop call `function` with Raft and the current time, between two turns."""
-        future: Future[T] = Future()
-
-        def run() -> None:
-            try:
-                future.set_result(function(self.raft, time.monotonic()))
-            except Exception as error:  # noqa: BLE001    passed to the caller
-                future.set_exception(error)
-
-        self._post(run)
-        return future.result(timeout_s)
+        return self.root.call(function, timeout_s)
 
     def catch_up(self, timeout_s: float = 10) -> None:
-        """Return when this node's readers see all that was committed anywhere before the call. Raises NotLeader if no
-        leader answers in time."""
+        self.root.catch_up(timeout_s)
+
+    def hand_over(self, timeout_s: float = 2) -> bool:
+        """Hand all leadership over before a planned stop, so that the others need not wait for an election timeout.
+        Return whether this node has stopped leading."""
         deadline = time.monotonic() + timeout_s
-        while not self.log.replica.strict_ts():
-            future: Future[None] = Future()
-            number = self.call(partial(self._ask, future), timeout_s)
-            try:
-                future.result(ANSWER_S)
-                return
-            except (NotLeader, TimeoutError):                # the request or the leader was lost: retry
-                self._post(partial(self._reads.pop, number, None))
-                if time.monotonic() > deadline:
-                    raise NotLeader("no leader has answered") from None
-                time.sleep(TICK_S)
+        leaving = []
+        for replica in self.replicas.values():
+            with suppress(ChangeRefused):                    # it is alone, or has just stepped down
+                if replica.raft.leading:
+                    replica.call(lambda raft, now: raft.transfer(0, now), timeout_s)
+                    leaving.append(replica)
+        while any(replica.raft.leading for replica in leaving) and time.monotonic() < deadline:
+            time.sleep(TICK_S / 3)
+        return not any(replica.raft.leading for replica in self.replicas.values())
 
-    def _ask(self, future: Future[None], raft: Raft, now: float) -> int:
-        self._read_number += 1
-        self._reads[self._read_number] = future
-        raft.read(self._read_number, now)
-        return self._read_number
+    # ---- replicas of groups ----------------------------------------------------------------------
 
-    # ---- replacing a database whose data is wrong ---------------------------------------------------
+    def add(self, group: int, number: int, log: StoreLog, replace: Replace) -> LocalReplica:
+        """Run a replica of a group that has none here."""
+        settings = Settings(held_up_s=HELD_UP_S, lease_reads=self._lease_reads, quiet_s=QUIET_S)
+        replica = LocalReplica(group, number, log, settings, replace, self._work,
+                               partial(self.transport.send_group_checkpoint_message, group))
+        self._in_loop(partial(self._begin, replica))
+        return replica
 
-    def freeze(self) -> tuple[int, int]:
-        """Take no more entries, and return the term and index of the last. Only a checkpoint that is at least as new
-        may replace the database: this node has acknowledged them all."""
-        def freeze(raft: Raft, _now: float) -> tuple[int, int]:
-            self.is_frozen = True
-            return raft.term_index.newest.term, self.log.last
+    def remove(self, replica: LocalReplica) -> None:
+        """End a group's replica; the caller then closes its store."""
+        self._in_loop(partial(self._end, replica))
+        while (replica.is_syncing or replica.is_installing) and not self._is_ending:
+            time.sleep(TICK_S / 3)
+        replica.close()
 
-        return self.call(freeze)
+    def _in_loop(self, call: Callable[[], None]) -> None:
+        """Return once the loop has called it. Before and after the loop's time, this thread does."""
+        future: Future[None] = Future()
+        if self._thread.is_alive():
+            self.post(lambda: future.set_result(call()))
+        while self._thread.is_alive():
+            with suppress(TimeoutError):
+                return future.result(TICK_S)
+        return None if future.done() else call()
 
-    def replace_from(self, source: int) -> None:
-        """After freeze(): fetch this replica's checkpoint, and take entries again once it is installed."""
-        self._post(partial(self._copying.fetch_from, source))
+    def _begin(self, replica: LocalReplica) -> None:
+        replica.start()
+        self.replicas = self.replicas | {replica.group: replica}
+        self._by_waker[replica.waker] = replica
+        self._poller.register(replica.waker, zmq.POLLIN)
 
-    def thaw(self) -> None:
-        self.is_frozen = False
+    def _end(self, replica: LocalReplica) -> None:
+        self.replicas = {group: other for group, other in self.replicas.items() if other is not replica}
+        del self._by_waker[replica.waker]
+        self._poller.unregister(replica.waker)
+        was_leading = replica.is_leading
+        replica.stop()
+        if was_leading:
+            self._tell_watchers(replica)
 
-    def offer(self, term: int, index: int) -> None:
-        """Offer no checkpoint any more that ends before this entry."""
-        if isinstance(self._copying.source, OutgoingCheckpoints):
-            self._copying.source.drop_before(term, index)
+    # ---- the loop --------------------------------------------------------------------------------
 
-    # ---- threads ---------------------------------------------------------------------------------
-
-    def _post(self, call: Callable[[], object]) -> None:
-        self._calls.append(call)
-        self._wake()
-
-    def _send_checkpoint_message(self, message: CheckpointMessage) -> None:
-        self._post(partial(self.transport.send_checkpoint_message, message))
-
-    def _note_arrival(self, checkpoint: Checkpoint) -> None:
-        self._arrived = checkpoint
-        self._wake()
-
-    def _wake(self) -> None:
-        os.eventfd_write(self._waker, 1)
-
-    def _end(self) -> None:
+    def _fail(self, error: BaseException) -> None:
+        self.failure = self.failure or error
         self._is_ending = True
-        self._sync_soon()
-        self._wake()
-
-    def _work(self, work: Callable[[], None]) -> None:
-        try:
-            work()
-        except BaseException as error:  # noqa: BLE001    nobody else would see it
-            self.failure = error
-            self.log.follow()
-            self._end()
-
-    def _sync_soon(self) -> None:
-        with suppress(RuntimeError):                         # a sync is already due
-            self._sync_due.release()
-
-    def _sync(self) -> None:
-        while self._sync_due.acquire() and not self._is_ending:
-            self.log.sync()
-            self._is_syncing = False
-            self._wake()
+        for replica in self.replicas.values():
+            replica.log.follow()
+        self.wake()
 
     def _drive(self) -> None:
-        with closing(self.transport):                        # so that the others do not wait for a stopped node
-            self._take_turns()
+        try:
+            with closing(self.transport):                    # so that the others do not wait for a stopped node
+                self._take_turns()
+        except BaseException as error:  # noqa: BLE001    nobody else would see it
+            self._fail(error)
 
     def _take_turns(self) -> None:
-        poller = zmq.Poller()
-        for source in (self._waker, *self.transport.sockets()):
-            poller.register(source, zmq.POLLIN)
+        poller, waker, calls = self._poller, self._work.waker, self._work.calls
+        for socket in (waker, *self.transport.sockets()):
+            poller.register(socket, zmq.POLLIN)
         next_tick = time.monotonic()
         while not self._is_ending:
-            ready = {source for source, _ in poller.poll(max(0, ceil((next_tick - time.monotonic()) * 1000)))}
-            if self._waker in ready:
-                ready.remove(self._waker)
-                os.eventfd_read(self._waker)
-            self.log.replica.rearm_wake_fd()                 # commits from now on wake it again
-            while self._calls:
-                self._calls.popleft()()
+            has_messages = False
+            for source, _ in poller.poll(max(0, ceil((next_tick - time.monotonic()) * 1000))):
+                if source == waker:
+                    os.eventfd_read(waker)
+                elif replica := self._by_waker.get(source):
+                    os.eventfd_read(replica.waker)
+                    replica.is_due = True
+                else:
+                    has_messages = True
+            while calls:
+                calls.popleft()()
             is_due = time.monotonic() >= next_tick
-            if ready or is_due:                              # after a stall, read messages before timing out the leader
+            if has_messages or is_due:                       # after a stall, read messages before timing out the leader
                 self._receive()
             if is_due:
                 next_tick = time.monotonic() + TICK_S
                 self._tick()
-            self.log.replica.set_paused(not self.raft.accepts)  # before a transferee is told that it has all
-            self._finish(self.raft.turn(time.monotonic()))
-            if self._arrived and not self._is_syncing:
-                self._install(self._arrived)
-
-    def _tick(self) -> None:
-        raft, there = self.raft, self.transport.there()
-        now = time.monotonic()
-        for replica in raft.members.all:
-            if replica not in there:
-                raft.lost(replica, now)
-        for replica, size in self.transport.arriving().items():
-            raft.arriving(replica, size, now)
-        raft.tick(now)
-        if now >= self._prolonged + PROLONG_S and raft.leading and raft.leading.progressed(now) > self._prolonged:
-            self._prolonged = now
-            self.log.replica.prolong()                       # a slow link is no reason to give up on a commit
-        self.log.replica.expire()
-        if self.key_renewal:
-            self.key_renewal.tick(now)
-        self._log_recovery()
-
-    def _log_recovery(self) -> None:
-        if self.raft.is_recovering != self._is_recovering:
-            self._is_recovering = not self._is_recovering
-            logger.warning("cluster", extra={"facts": {"node": self.raft.replica, "is": (
-                "missing commits that it had acknowledged, as if its folder was put back from a copy; it gets them "
-                "again" if self._is_recovering else "whole again")}})
+            self._turn()
+            if self._service:
+                self._service.turn(time.monotonic())
 
     def _receive(self) -> None:
         for message in self.transport.receive():
-            if isinstance(message, CheckpointMessage):
-                self._copying.receive(message)
-            elif isinstance(message, KeyMessage):
-                if self.key_renewal:
-                    self.key_renewal.step(message)
-            elif not (self.is_frozen and isinstance(message, Append)):
-                # Read the clock after receiving: the leader lease must not start before the leader sent the message.
-                self.raft.step(message, time.monotonic())
-
-    def _install(self, checkpoint: Checkpoint) -> None:
-        section, newest = checkpoint.section, self.raft.term_index.newest
-        has_all = (section.term, section.last) >= (newest.term, self.log.last)
-        if (self.is_frozen and has_all and not self.raft.leading) or self.raft.needs(section):
-            self.is_frozen = False
-            self.log.sync()                                  # term and vote outlive the database
-            self.log.renew(self._replace(self._arrival))
-            self._copying.source = OutgoingCheckpoints(self.log.store)
-            self.log.replica.set_wake_fd(self._waker)
-            self.raft.restored(time.monotonic())
-        self._arrived = None
-        self._copying.resume()
-
-    def _finish(self, turn: Turn) -> None:
-        if not self._is_syncing and self.log.written > self.log.synced:
-            self._is_syncing = True
-            self._sync_soon()
-        lease_until = self.raft.lease_until
-        if not lease_until:
-            self.log.replica.lease(0)                        # before a message gives it away
-        # Commit before others hear of it: a client that reads it there must also find it here, under the lease.
-        if turn.committed > self._visible:
-            self.log.commit(turn.committed)
-            self._visible = turn.committed
-        if self.raft.leading:
-            self.commit_times.note(self.log.last, turn.committed)
-        else:
-            self.commit_times.forget()
-        for replica in self.transport.send(turn.messages):
-            self.raft.unreachable(replica)
-        if lease_until:
-            self.log.replica.lease(lease_until)              # after all that was committed is visible
-        for role, term, reason in turn.role_changes:
-            logger.info("role", extra={"facts": {
-                "node": self.raft.replica, "role": role.value, "term": term, "reason": reason}})
-        if turn.behind:
-            self._copying.fetch_from(turn.behind)
-        for number, index in turn.reads:
-            if future := self._reads.pop(number, None):
-                if index is None:
-                    future.set_exception(NotLeader("no leader is known, or it has changed"))
+            if isinstance(message, Message):
+                self.root.step(message)
+            elif isinstance(message, GroupMessage):
+                replica = self.replicas.get(message.group)
+                if replica and replica.raft.replica == message.message.to:
+                    replica.step(message.message)
                 else:
-                    self._ready.append((index, future))
-        for index, future in self._ready:
-            if index <= self._visible:
-                future.set_result(None)
-        self._ready = [read for read in self._ready if read[0] > self._visible]
+                    self.on_unknown_group()
+            elif isinstance(message, Request):
+                if self._service:
+                    self._service.receive(message.sender, message.body, time.monotonic())
+            elif isinstance(message, Report):
+                self.on_report(message)
+            elif isinstance(message, GroupCheckpointMessage):
+                if replica := self.replicas.get(message.group):
+                    replica.copying.receive(message.message)
+            elif isinstance(message, CheckpointMessage):
+                self.root.copying.receive(message)
+            elif isinstance(message, KeyMessage) and self.key_renewal:
+                self.key_renewal.step(message)
+
+    def _tick(self) -> None:
+        self.there = there = self.transport.there()
+        arriving, now = self.transport.arriving(), time.monotonic()
+        for replica in self.replicas.values():
+            replica.tick(there, arriving, now)
+        if self.key_renewal:
+            self.key_renewal.tick(now)
+        if self._service:
+            self._service.tick(there, now)
+
+    def _turn(self) -> None:
+        turns = [(replica, replica.turn()) for replica in self.replicas.values()
+                 if replica.is_due and not replica.is_installing]
+        of_groups: list[GroupMessage] = []
+        for replica, turn in turns:
+            if replica is not self.root:
+                of_groups += [GroupMessage(replica.group, message) for message in turn.messages]
+            elif turn.messages:
+                for lost in self.transport.send(turn.messages):
+                    replica.raft.unreachable(lost)
+        if of_groups:
+            for dropped in self.transport.send_of_groups(of_groups):
+                self.replicas[dropped.group].raft.unreachable(dropped.message.to)
+        for replica, turn in turns:
+            if replica.sent(turn):
+                self._tell_watchers(replica)
+
+    def _tell_watchers(self, replica: LocalReplica) -> None:
+        for changed in self._watchers:
+            changed(replica)

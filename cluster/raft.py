@@ -20,6 +20,8 @@ A replica has one `Role` at a time; leader.py has what only a leader does. Beyon
   timeout.
 - **Held up or gone**: consensus shares its process with long queries and slow disks. A silent replica for which the
   driver has not called `lost` counts as held up, and the others wait for it (`held_up_s`).
+- **Quiet**: so an idle leader whose followers have all entries needs only a heartbeat every `quiet_s`. Its lease
+  lapses; the next read or entry, or a lost follower, makes the heartbeats frequent again.
 - **A log that went back**: a heartbeat says what the follower has acknowledged. If it lacks that, its folder was put
   back from a copy. It is sent the entries again, and until it has them it votes as if it had never lost them.
 """
@@ -127,6 +129,12 @@ class Raft(RaftState):
             if self._may_lead() or (silent_s > LAST_RESORT * self.settings.election_max_s and self._is_learner()):
                 self._become_pre_candidate(now, f"it has heard from no leader for {silent_s:.1f} s")
 
+    def is_idle(self, now: float) -> bool:
+        """Whether a tick would have no effect, and need no turn."""
+        if self.leading:
+            return self.leading.is_quiet and now < self.leading.next_round
+        return not self._is_lost and now < self._heard + self.settings.held_up_s
+
     def step(self, message: AnyMessage, now: float) -> None:
         if message.to != self.replica:
             return
@@ -164,6 +172,7 @@ class Raft(RaftState):
         if self.leading:
             if peer := self.leading.peers.get(replica):
                 peer.is_lost = True
+                self.leading.stay_awake(now)                 # or the other followers would vote for it when it is back
         elif replica == self.leader:
             self.leader, self._is_lost = 0, True             # clients now wait here for the next leader
             voters = [voter for voter in self.members.voting if voter != replica]
@@ -327,6 +336,8 @@ class Raft(RaftState):
         if self.has_removed(candidate):
             self.send(Gone(self.replica, candidate, self.term))
             return
+        if self.leading:
+            self.leading.stay_awake(now)
         if not message.is_transfer and (self.leading or now < self._heard + self.settings.election_min_s):
             return                                           # the leader lease
         if message.pre_vote:

@@ -27,10 +27,13 @@ class Settings(Struct, frozen=True):
     uncommitted_bytes: int = 64 << 20        # beyond it a leader takes no further commits
     lease_reads: bool = True         # else every read waits for a round of heartbeats
     held_up_s: float = 0.0           # how long to wait for a silent replica that is not lost; 0: lost() is never called
+    quiet_s: float = 0.0             # between the heartbeats of an idle leader; 0: it never slows down
 
     def __post_init__(self) -> None:
         if not 0 < 2 * self.heartbeat_s <= self.election_min_s < self.election_max_s:
             raise ValueError("the settings must satisfy 0 < 2 * heartbeat_s <= election_min_s < election_max_s")
+        if 2 * self.quiet_s > self.held_up_s:
+            raise ValueError("followers must wait for two heartbeats of a quiet leader: 2 * quiet_s <= held_up_s")
 
 
 class RaftState:

@@ -55,9 +55,9 @@ def recover(directory: str, without: set[int]) -> Survivor:
         identity.locations = {identity.replica: identity.locations[identity.replica]}
         identity.differs = False                             # its data is all that is left
         identity.write(directory)
-        term, newest_id = log.state().term + 1, log.sections()[-1].members.newest_id
+        term, members = log.state().term + 1, log.sections()[-1].members
         log.save(State(term, identity.replica))
-        log.lead(term, Members((identity.replica,), newest_id=newest_id))
+        log.lead(term, Members((identity.replica,), newest_id=members.newest_id, format=members.format))
         log.follow()
         log.sync()
         return survivor

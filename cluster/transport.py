@@ -5,6 +5,9 @@
 
     frame := version, 1 byte | cluster, 16 bytes | kind, 1 byte | MessagePack array of messages, or a piece of one
 
+The groups of spread tables share these connections, and their messages of one turn share a frame (frames.py). A frame
+of requests has the sender's number, 4 bytes, and then whatever the node's service has given.
+
 So nothing small waits behind something large. Nothing depends on delivery either: a frame that does not fit into the
 queue is dropped, and consensus is told.
 
@@ -20,6 +23,7 @@ key is refused before any of its messages is read.
 from __future__ import annotations
 
 import errno
+import struct
 import time
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -31,7 +35,9 @@ from zmq.utils import z85
 
 from phantomdb.cluster.checkpoints import CheckpointMessage
 from phantomdb.cluster.connection import Connection, endpoint
+from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Report, Request
 from phantomdb.cluster.keys import KeyMessage, Keys
+from phantomdb.cluster.members import node_of
 from phantomdb.cluster.messages import AnyMessage, Append, encode
 from phantomdb.cluster.names import Host, host_and_port, is_loopback, resolve
 from phantomdb.cluster.pieces import PIECE_BYTES, RECEIPT, WHOLE_BYTES_MAX, Assembly, split
@@ -39,8 +45,10 @@ from phantomdb.cluster.pieces import PIECE_BYTES, RECEIPT, WHOLE_BYTES_MAX, Asse
 VERSION = b"\x01"
 CLUSTER_BYTES = 16
 CONSENSUS, CHECKPOINTS, KEYS = b"c", b"p", b"k"
+GROUPS, GROUP_CHECKPOINTS, REPORTS, REQUESTS = b"g", b"h", b"s", b"r"
 UNREACHABLE = b"u"
-PIECE_OF = {CONSENSUS: b"C", CHECKPOINTS: b"P"}
+PIECE_OF = {kind: kind.upper() for kind in (CONSENSUS, CHECKPOINTS, GROUPS, GROUP_CHECKPOINTS, REQUESTS)}
+SHARED_BYTES = 1 << 20               # of entries of several groups in one frame
 HEAD_BYTES = len(VERSION) + CLUSTER_BYTES
 FRAME_BYTES_MAX = 64 << 20           # a node of an older version sends and takes whole frames up to this size
 CONTROL_FRAMES_MAX = 1000            # that wait for one connection
@@ -53,11 +61,25 @@ BULK_TIMEOUT_MS = 4000               # longer, since the end of this connection 
 RECEIVER_TIMEOUT_MS = 30_000         # only frees what a vanished sender has left
 REBIND_S = 10.0
 _ZAP_DOMAIN = b"phantomdb"
+_SENDER = struct.Struct("<I")
+
+Received = AnyMessage | CheckpointMessage | KeyMessage | GroupMessage | GroupCheckpointMessage | Report | Request
+
+
+def _decode_request(body: memoryview | bytearray) -> list[Request]:
+    if len(body) < _SENDER.size:
+        raise ValueError("a request has no sender")
+    return [Request(_SENDER.unpack_from(body)[0], memoryview(body)[_SENDER.size:])]
+
 
 _decode: dict[bytes, Callable[[memoryview | bytearray], list[Any]]] = {
     CONSENSUS: msgspec.msgpack.Decoder(list[AnyMessage]).decode,
     CHECKPOINTS: msgspec.msgpack.Decoder(list[CheckpointMessage]).decode,
     KEYS: msgspec.msgpack.Decoder(list[KeyMessage]).decode,
+    GROUPS: msgspec.msgpack.Decoder(list[GroupMessage]).decode,
+    GROUP_CHECKPOINTS: msgspec.msgpack.Decoder(list[GroupCheckpointMessage]).decode,
+    REPORTS: msgspec.msgpack.Decoder(list[Report]).decode,
+    REQUESTS: _decode_request,
 }
 _WHOLE_OF = {piece: whole for whole, piece in PIECE_OF.items()}
 
@@ -125,6 +147,7 @@ class Transport:
         if len(cluster) != CLUSTER_BYTES:
             raise ValueError(f"a cluster is named by {CLUSTER_BYTES} bytes")
         self._head = VERSION + cluster
+        self.node = 0                                        # the sender that requests name; the node sets it
         self._keys: tuple[Keys, ...] = (keys,) if keys else ()       # see use_keys()
         host, port = self._place(address)
         ip = resolve(host)[0]
@@ -250,9 +273,47 @@ class Transport:
     def send_key_message(self, message: KeyMessage) -> None:
         self._send_control(message.to, KEYS, encode([message]))
 
-    def _send_control(self, replica: int, kind: bytes, body: bytes) -> None:
-        if link := self._links.get(replica):
-            link.control.send(b"%b%b%b" % (self._head, kind, body))
+    def send_of_groups(self, messages: list[GroupMessage]) -> list[GroupMessage]:
+        """Send each message to the node of its recipient. Return the entries that were dropped."""
+        control: dict[int, list[GroupMessage]] = {}
+        bulk: list[tuple[int, list[GroupMessage]]] = []
+        last_of: dict[int, tuple[list[GroupMessage], int]] = {}      # by node: its last frame of entries, and the size
+        for wrapped in messages:
+            message = wrapped.message
+            node = node_of(message.to)
+            if type(message) is Append:
+                batch, size = last_of.get(node) or ([], 0)
+                if not batch or size + len(message.data) > SHARED_BYTES:
+                    batch, size = [], 0
+                    bulk.append((node, batch))
+                batch.append(wrapped)
+                last_of[node] = batch, size + len(message.data)
+            else:
+                control.setdefault(node, []).append(wrapped)
+        for node, batch in control.items():
+            self._send_control(node, GROUPS, encode(batch))
+        return [wrapped for node, batch in bulk if not self._send_bulk(node, GROUPS, encode(batch))
+                for wrapped in batch]
+
+    def send_group_checkpoint_message(self, group: int, message: CheckpointMessage) -> None:
+        self._send_bulk(node_of(message.to), GROUP_CHECKPOINTS, encode([GroupCheckpointMessage(group, message)]))
+
+    def send_report(self, report: Report) -> None:
+        """To all other nodes."""
+        body = encode([report])
+        for node in self._links:
+            self._send_control(node, REPORTS, body)
+
+    def send_request(self, node: int, body: bytes) -> bool:
+        """Send a frame to that node's service. False: it was certainly dropped; True promises nothing."""
+        body = _SENDER.pack(self.node) + body
+        if len(body) <= PIECE_BYTES:
+            return self._send_control(node, REQUESTS, body)
+        return len(body) <= WHOLE_BYTES_MAX and self._send_bulk(node, REQUESTS, body)
+
+    def _send_control(self, replica: int, kind: bytes, body: bytes) -> bool:
+        link = self._links.get(replica)
+        return link is not None and link.control.send(b"%b%b%b" % (self._head, kind, body))
 
     def _send_bulk(self, replica: int, kind: bytes, body: bytes) -> bool:
         link = self._links.get(replica)
@@ -260,7 +321,7 @@ class Transport:
 
     # ---- receiving -------------------------------------------------------------------------------
 
-    def receive(self) -> Iterator[AnyMessage | CheckpointMessage | KeyMessage]:
+    def receive(self) -> Iterator[Received]:
         """The received messages, up to FRAMES_A_TURN frames; the rest waits for the next call."""
         if self._doorman:
             self._let_in(self._doorman)
@@ -285,7 +346,7 @@ class Transport:
             raise ValueError("of another cluster or version")
         if decode := _decode.get(kind):
             messages = decode(body)
-            if (kind == CONSENSUS and messages and type(messages[0]) is not Append
+            if (kind in (CONSENSUS, REPORTS) and messages and type(messages[0]) is not Append
                     and (link := self._links.get(messages[0].sender))):
                 link.inbound = connection
             return messages

@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 
 import phantomdb
 from phantomdb.cli.app import app
-from phantomdb.cluster.node import Node
+from phantomdb.cluster.replica import LocalReplica
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import NotLeader
 from phantomdb.protocol.questions import ask, nodes_at
@@ -79,7 +79,7 @@ def test_a_follower_that_differs_serves_nobody_until_it_is_rebuilt(nodes: list[N
                                                                     monkeypatch: pytest.MonkeyPatch) -> None:
     eventually(lambda: all(node["compared_s"] is not None for node in status(nodes[0])["nodes"]))
     with monkeypatch.context() as patch:
-        patch.setattr(Node, "replace_from", lambda *_: None)
+        patch.setattr(LocalReplica, "replace_from", lambda *_: None)
         spoil(db, monkeypatch, nodes[2])
         eventually(lambda: status(nodes[0])["nodes"][2]["problem"] == "differs")
         assert status(nodes[0])["survives"] == 0

@@ -22,6 +22,7 @@ import pytest
 import phantomdb
 from phantomdb.cluster.node import Node
 from phantomdb.cluster.raft import Turn
+from phantomdb.cluster.replica import ROOT, LocalReplica
 from phantomdb.testing.linearizability import Call, is_linearizable
 
 
@@ -208,12 +209,15 @@ def test_what_is_committed_is_visible_here_before_others_hear_of_it() -> None:
     steps = mock.Mock()
     steps.log.written = steps.log.synced = 0
     steps.raft.lease_until = 1.0
+    steps.raft.leading, steps.raft.is_recovering = None, False
+    steps.raft.turn.return_value = Turn([mock.Mock()], 5, [], 0, [])
     steps.transport.send.return_value = ()
-    node = Node.__new__(Node)
-    vars(node).update(log=steps.log, raft=steps.raft, transport=steps.transport, commit_times=mock.Mock(),
-                      _is_syncing=False, _visible=0, _reads={}, _ready=[])
-    node._finish(Turn([], 5, [], 0, []))
-    assert [name for name, _, _ in steps.mock_calls] == ["log.commit", "transport.send", "log.replica.lease"]
+    root, node = LocalReplica.__new__(LocalReplica), Node.__new__(Node)
+    vars(root).update(log=steps.log, raft=steps.raft, commit_times=mock.Mock(), visible=0, is_due=True, _ready=[],
+                      is_syncing=False, is_installing=False, is_leading=False, _is_recovering=False, _arrived=None)
+    vars(node).update(root=root, replicas={ROOT: root}, transport=steps.transport)
+    node._turn()
+    assert [name for name, _, _ in steps.mock_calls][-3:] == ["log.commit", "transport.send", "log.replica.lease"]
 
 
 def test_before_a_planned_stop_another_node_takes_over(cluster: Cluster) -> None:

@@ -43,22 +43,22 @@ def test_one_that_is_left_goes_on_alone(nodes: list[Nearby], tmp_path: Path) -> 
 
 def test_a_new_format_is_used_when_all_read_it(nodes: list[Nearby], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
                                                ) -> None:
-    """As if the version after this one had a second format."""
-    first = nodes_at(nodes[0].address)
-    assert ask(first, "finalize") == 1, "nothing to be done"
-    monkeypatch.setattr(members, "FORMAT", 2)
+    """As if the version after this one had another format."""
+    first, now = nodes_at(nodes[0].address), members.FORMAT
+    assert ask(first, "finalize") == now, "nothing to be done"
+    monkeypatch.setattr(members, "FORMAT", now + 1)
     for place in (2, 1, 0):
-        assert ask(first, "finalize") == 1, "one node is of the old version"
+        assert ask(first, "finalize") == now, "one node is of the old version"
         nodes[place].close()
         nodes[place] = Nearby(tmp_path / str(place + 1))
         first = nodes_at(nodes[0 if place else 1].address)
-        eventually(lambda place=place: [node["format"] for node in status(nodes[place])["nodes"]][place] == 2)
+        eventually(lambda place=place: status(nodes[place])["nodes"][place]["format"] == now + 1)
         eventually(lambda place=place: are_equal(nodes[place], 3))
-    assert ask(first, "finalize") == 2
-    assert eventually(lambda: status(nodes[0])["format"] == 2)
+    assert ask(first, "finalize") == now + 1
+    assert eventually(lambda: status(nodes[0])["format"] == now + 1)
     nodes[2].close()
-    monkeypatch.setattr(members, "FORMAT", 1)
+    monkeypatch.setattr(members, "FORMAT", now)
     with pytest.raises(NewerFormat):
         Nearby(tmp_path / "3")
-    with pytest.raises(InvalidArgument, match="format 2"):
+    with pytest.raises(InvalidArgument, match=f"format {now + 1}"):
         Nearby(tmp_path / "4", nodes[0].address)

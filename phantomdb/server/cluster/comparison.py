@@ -66,7 +66,7 @@ class Comparison:
         if self._identity.differs:
             self._rebuild()
             return
-        self._node.thaw()                                    # the last turn may have overlapped with the replacement
+        self._node.root.thaw()                               # the last turn may have overlapped with the replacement
         if self._node.raft.leading:
             self._compare()
         else:
@@ -135,7 +135,7 @@ class Comparison:
         if self._offered.get(replica) != (term, last):       # a checkpoint ends at a commit, and `last` may be a mark
             KeySpace(self._served.database.store.engine, RECEIPTS_PREFIX).delete(b"\0")
             self._offered[replica] = term, last
-        self._node.offer(term, last)
+        self._node.root.offer(term, last)
 
     # ---------------------------------------------------------------- every node
 
@@ -168,14 +168,14 @@ class Comparison:
         leader = raft.leader
         if leader in others and leader not in differing and self._gossip.conditions.is_current(leader):
             try:
-                self._gossip.ask(others[leader], "offer", self._identity.replica, *self._node.freeze())
+                self._gossip.ask(others[leader], "offer", self._identity.replica, *self._node.root.freeze())
             except (PhantomError, OSError):
-                self._node.thaw()
+                self._node.root.thaw()
                 self.pause_s = PASS_PAUSE_S
             else:
-                self._node.replace_from(leader)
+                self._node.root.replace_from(leader)
             return
-        self._node.thaw()
+        self._node.root.thaw()
         fit = [one for one in self._node.call(_answering) if one in raft.members.voters and one not in differing]
         if fit:                                              # it leads
             self._node.call(lambda raft, now: raft.transfer(max(fit, key=self._gossip.conditions.is_current), now))

@@ -18,7 +18,7 @@ class ClusterFigures:
         self._member = member
 
     def collect(self) -> Iterable[Metric]:
-        status, times = self._member.seen(), self._member.node.commit_times
+        status, times = self._member.seen(), self._member.node.root.commit_times
         leads = status.survives is not None
         for name, meaning, value in (
                 ("term", "Elections that this node knows of", status.term),

@@ -1,0 +1,53 @@
+"""What nodes send each other for spread tables, from format 2 on. The root's messages (messages.py) travel bare."""
+from __future__ import annotations
+
+from typing import Annotated, NamedTuple
+
+from msgspec import Meta, Struct
+
+from phantomdb.cluster.checkpoints import CheckpointMessage
+from phantomdb.cluster.members import Members
+from phantomdb.cluster.messages import AnyMessage, Number
+
+TREES = 32                           # over which the keys of spread tables are hashed; also the most groups
+GroupNumber = Annotated[int, Meta(ge=0, lt=TREES)]
+
+
+class GroupMessage(Struct, frozen=True, array_like=True):
+    group: GroupNumber
+    message: AnyMessage
+
+
+class GroupCheckpointMessage(Struct, frozen=True, array_like=True):
+    group: GroupNumber
+    message: CheckpointMessage
+
+
+class Request(NamedTuple):
+    """A frame of the node's Service (node.py): requests and answers, which the transport does not read."""
+
+    sender: int
+    body: memoryview
+
+
+class ReplicaReport(Struct, frozen=True, array_like=True):
+    """A replica as its own node sees it. New fields come last and have a default."""
+
+    group: GroupNumber
+    replica: Number
+    is_lost: bool = False            # its folder is gone, and it will never answer again
+    term: Number = 0
+    bytes: Number = 0                # of tables, values and memtables
+    requests: Number = 0             # served since the node started
+    requests_per_s: float = 0.0
+    differs: bool = False            # its data is not the others', and is being replaced
+    members: Members | None = None   # only from the leader: the committed ones
+    current: tuple[Number, ...] = () # only from the leader: the replicas that take its new entries, itself included
+
+
+class Report(Struct, frozen=True, array_like=True):
+    """What a node holds and leads. It tells all others every few seconds, and at once when it begins to lead."""
+
+    sender: Number
+    replicas: Annotated[tuple[ReplicaReport, ...], Meta(max_length=TREES)]
+    root_bytes: Number = 0

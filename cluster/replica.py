@@ -1,0 +1,301 @@
+"""One replica that a node runs: of the root, or of a group of spread tables. It joins Raft to a store.
+
+    step(), tick() --> turn() --> the node sends the messages of all replicas together --> sent()
+
+A replica never waits for the disk: a thread syncs its log, and another installs a checkpoint. During an installation it
+takes no part in consensus, but then it is far behind and nobody relies on it.
+"""
+from __future__ import annotations
+
+import logging
+import os
+import time
+from collections.abc import Callable
+from concurrent.futures import Future
+from functools import partial
+from typing import TypeVar
+
+from phantomdb.cluster.checkpoints import Checkpoint, CheckpointMessage
+from phantomdb.cluster.commit_times import CommitTimes
+from phantomdb.cluster.copying import Copying
+from phantomdb.cluster.members import node_of
+from phantomdb.cluster.messages import AnyMessage, Append
+from phantomdb.cluster.raft import Raft, Turn
+from phantomdb.cluster.raft_state import Settings
+from phantomdb.cluster.store_checkpoints import IncomingCheckpoint, OutgoingCheckpoints
+from phantomdb.cluster.store_log import StoreLog
+from phantomdb.cluster.work import Call, Work
+from phantomdb.core.errors import NotLeader
+from phantomdb.core.storage.store import LocalStore
+
+T = TypeVar("T")
+ROOT = -1                            # in place of a group's number
+ANSWER_S = 0.5                       # how long a read waits for the leader's read index
+PAUSE_S = 0.05                       # before it asks again
+PROLONG_S = 1.0                      # between two extensions of the time that commits wait for a majority
+logger = logging.getLogger("phantomdb.cluster")
+
+Replace = Callable[[IncomingCheckpoint], LocalStore]
+Confirmed = Callable[[bool], object]
+
+
+class LocalReplica:
+    """Any thread may read the fields, and call the methods of the first part; the others are for the node's loop.
+
+    A thread calls `replace` when a checkpoint has to replace the store. It must close the store, call install() with
+    it, reopen it, and return the new one."""
+
+    def __init__(self, group: int, number: int, log: StoreLog, settings: Settings, replace: Replace, work: Work,
+                 send_checkpoint_message: Callable[[CheckpointMessage], None]) -> None:
+        self.group = group
+        self.raft = Raft(number, log, time.monotonic(), settings)
+        self.log = log
+        self.visible = 0                                     # readers of the store see all entries up to this one
+        self.is_leading = False                              # and all that earlier leaders have committed is visible
+        self.requests = 0                                    # counted by whoever serves them; they keep the lease alive
+        self.commit_times = CommitTimes()
+        self.is_frozen = False                               # see freeze()
+        self.is_due = True                                   # whether it needs a turn
+        self.is_syncing = self.is_installing = self.is_stopped = False
+        self.waker = -1                                      # signalled by commits, from start() to close()
+        self._work, self._replace = work, replace
+        self._deferred: list[Call] = []                      # calls that wait for the end of an installation
+        self._reads: dict[int, tuple[float, Confirmed]] = {}             # by number: (deadline, callback)
+        self._ready: list[tuple[int, int]] = []                          # (entry that must be visible, number)
+        self._read_number = int.from_bytes(os.urandom(7), "little")      # random, so that a restart reuses no number
+        self._requests_seen = 0
+        self._is_recovering = False
+        self._prolonged = time.monotonic()
+        self._arrival = IncomingCheckpoint(log.store.file_system, log.store.directory)
+        self._arrived: Checkpoint | None = None              # waits to replace the store
+        self.copying = Copying(
+            number, OutgoingCheckpoints(log.store), self._arrival,
+            lambda message: work.post(partial(send_checkpoint_message, message)),
+            lambda checkpoint: self.post(partial(self._note_arrival, checkpoint)),
+            log.store.options.compaction_bytes_per_second)
+
+    # ---- for any thread --------------------------------------------------------------------------
+
+    @property
+    def store(self) -> LocalStore:
+        """A checkpoint may replace it while this replica does not lead."""
+        return self.log.store
+
+    def post(self, call: Call) -> None:
+        """Have the loop call this before the replica's next turn."""
+        self._work.post(partial(self._run, call))
+
+    def call(self, function: Callable[[Raft, float], T], timeout_s: float | None = 10) -> T:
+        """Have the loop call `function` with Raft and the current time, between two turns."""
+        future: Future[T] = Future()
+
+        def run() -> None:
+            try:
+                if self.is_stopped:
+                    raise NotLeader("this node no longer holds the group")
+                future.set_result(function(self.raft, time.monotonic()))
+            except Exception as error:  # noqa: BLE001    passed to the caller
+                future.set_exception(error)
+
+        self.post(run)
+        return future.result(timeout_s)
+
+    def catch_up(self, timeout_s: float = 10) -> None:
+        """Return when this replica's readers see all that was committed anywhere before the call. Raises NotLeader if
+        no leader answers in time, and TimeoutError if the loop does not."""
+        deadline = time.monotonic() + timeout_s
+        while not self.log.replica.strict_ts():
+            future: Future[bool] = Future()
+            self.post(partial(self.confirm, future.set_result))
+            if future.result(timeout_s + 2 * ANSWER_S):
+                return
+            if time.monotonic() > deadline:
+                raise NotLeader("no leader has answered")
+            time.sleep(PAUSE_S)
+
+    def freeze(self) -> tuple[int, int]:
+        """For a store whose data is wrong: take no more entries, and return the term and index of the last. Only a
+        checkpoint that is at least as new may replace the store, since this replica has acknowledged them all."""
+        def freeze(raft: Raft, _now: float) -> tuple[int, int]:
+            self.is_frozen = True
+            return raft.term_index.newest.term, self.log.last
+
+        return self.call(freeze)
+
+    def replace_from(self, source: int) -> None:
+        """After freeze(): fetch this replica's checkpoint, and take entries again once it is installed."""
+        self.post(partial(self.copying.fetch_from, source))
+
+    def thaw(self) -> None:
+        self.is_frozen = False
+
+    def offer(self, term: int, index: int) -> None:
+        """Offer no checkpoint any more that ends before this entry."""
+        if isinstance(self.copying.source, OutgoingCheckpoints):
+            self.copying.source.drop_before(term, index)
+
+    def close(self) -> None:
+        """After stop(), and once it neither syncs nor installs. The store stays open."""
+        self.copying.stop()
+        self.log.replica.set_wake_fd(-1)
+        if self.waker >= 0:
+            os.close(self.waker)
+            self.waker = -1
+
+    # ---- for the loop ----------------------------------------------------------------------------
+
+    def start(self) -> None:
+        self.waker = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
+        self.log.replica.set_wake_fd(self.waker)
+
+    def stop(self) -> None:
+        self.is_stopped, self.is_leading = True, False
+        self.log.follow()
+        self._refuse_reads(float("inf"))
+
+    def confirm(self, confirmed: Confirmed) -> None:
+        """Have `confirmed` called with True once all that was committed before this call is visible here, or with
+        False if no leader has said in time what that is."""
+        if self.is_stopped or self.is_installing:
+            confirmed(False)
+            return
+        now = time.monotonic()
+        self._read_number += 1
+        self._reads[self._read_number] = now + ANSWER_S, confirmed
+        self.raft.read(self._read_number, now)
+        if not self.is_due:
+            self.is_due = True
+            self._work.wake()
+
+    def step(self, message: AnyMessage) -> None:
+        if not (self.is_installing or (self.is_frozen and type(message) is Append)):
+            # Read the clock after receiving: the leader lease must not start before the leader sent the message.
+            self.raft.step(message, time.monotonic())
+            self.is_due = True
+
+    def tick(self, there: set[int], arriving: dict[int, int], now: float) -> None:
+        """`there` and `arriving` are the transport's, by node."""
+        if self.is_installing:
+            return
+        raft = self.raft
+        for replica in raft.members.all:
+            node = node_of(replica)
+            if node not in there:
+                raft.lost(replica, now)
+            elif node in arriving:
+                raft.arriving(replica, arriving[node], now)
+        if raft.leading and self.requests != self._requests_seen:
+            self._requests_seen = self.requests
+            raft.leading.stay_awake(now)
+        self.log.replica.expire()
+        if self._reads:
+            self._refuse_reads(now)
+        if raft.is_idle(now):
+            return
+        self.is_due = True
+        raft.tick(now)
+        if now >= self._prolonged + PROLONG_S and raft.leading and raft.leading.progressed(now) > self._prolonged:
+            self._prolonged = now
+            self.log.replica.prolong()                       # a slow link is no reason to give up on a commit
+
+    def turn(self) -> Turn:
+        """The caller sends the messages, and then calls sent()."""
+        raft, log = self.raft, self.log
+        self.is_due = False
+        log.replica.rearm_wake_fd()                          # commits from now on wake the loop again
+        log.replica.set_paused(not raft.accepts)             # before a transferee is told that it has all
+        turn = raft.turn(time.monotonic())
+        if not self.is_syncing and log.written > log.synced:
+            self.is_syncing = True
+            self._work.in_thread(log.sync, self._note_synced)
+        if not raft.lease_until:
+            log.replica.lease(0)                             # before a message gives it away
+        # Commit before others hear of it: a client that reads it there must also find it here, under the lease.
+        if turn.committed > self.visible:
+            log.commit(turn.committed)
+            self.visible = turn.committed
+        if raft.leading:
+            self.commit_times.note(log.last, turn.committed)
+        else:
+            self.commit_times.forget()
+        return turn
+
+    def sent(self, turn: Turn) -> bool:
+        """Return whether `is_leading` has changed."""
+        raft = self.raft
+        if lease_until := raft.lease_until:
+            self.log.replica.lease(lease_until)              # after all that was committed is visible
+        if turn.role_changes or raft.is_recovering != self._is_recovering:
+            self._log_changes(turn)
+        if turn.behind:
+            self.copying.fetch_from(turn.behind)
+        if turn.reads or self._ready:
+            self._answer_reads(turn)
+        if self._arrived and not self.is_syncing:
+            self._install(self._arrived)
+        is_leading = raft.leading is not None and self.visible >= raft.leading.first
+        has_changed, self.is_leading = is_leading != self.is_leading, is_leading
+        return has_changed
+
+    def _run(self, call: Call) -> None:
+        if self.is_installing:
+            self._deferred.append(call)
+        else:
+            self.is_due = True
+            call()
+
+    def _note_synced(self) -> None:
+        self.is_syncing, self.is_due = False, True
+
+    def _answer_reads(self, turn: Turn) -> None:
+        answers = [(number, False) for number, index in turn.reads if index is None]
+        self._ready += [(index, number) for number, index in turn.reads if index is not None]
+        answers += [(number, True) for index, number in self._ready if index <= self.visible]
+        self._ready = [read for read in self._ready if read[0] > self.visible and read[1] in self._reads]
+        for number, answer in answers:
+            if read := self._reads.pop(number, None):
+                read[1](answer)
+
+    def _refuse_reads(self, now: float) -> None:
+        """The request or the leader was lost."""
+        for number in [number for number, (deadline, _) in self._reads.items() if deadline < now]:
+            self._reads.pop(number)[1](False)
+
+    def _log_changes(self, turn: Turn) -> None:
+        facts = {"node": node_of(self.raft.replica)} | ({} if self.group == ROOT else {"group": self.group})
+        for role, term, reason in turn.role_changes:
+            logger.info("role", extra={"facts": {**facts, "role": role.value, "term": term, "reason": reason}})
+        if self.raft.is_recovering != self._is_recovering:
+            self._is_recovering = not self._is_recovering
+            logger.warning("cluster", extra={"facts": {**facts, "is": (
+                "missing commits that it had acknowledged, as if its folder was put back from a copy; it gets them "
+                "again" if self._is_recovering else "whole again")}})
+
+    # ---- installing a checkpoint -----------------------------------------------------------------
+
+    def _note_arrival(self, checkpoint: Checkpoint) -> None:
+        self._arrived = checkpoint
+
+    def _install(self, checkpoint: Checkpoint) -> None:
+        section, newest = checkpoint.section, self.raft.term_index.newest
+        has_all = (section.term, section.last) >= (newest.term, self.log.last)
+        self._arrived = None
+        if (self.is_frozen and has_all and not self.raft.leading) or self.raft.needs(section):
+            self.is_frozen, self.is_installing = False, True
+            self._refuse_reads(float("inf"))
+            self._work.in_thread(self._replace_store, self._note_installed)
+        else:
+            self.copying.resume()
+
+    def _replace_store(self) -> None:
+        self.log.sync()                                      # term and vote outlive the store
+        self.log.renew(self._replace(self._arrival))
+        self.copying.source = OutgoingCheckpoints(self.log.store)
+
+    def _note_installed(self) -> None:
+        self.log.replica.set_wake_fd(self.waker)
+        self.raft.restored(time.monotonic())
+        self.copying.resume()
+        self.is_installing, self.is_due = False, True
+        while self._deferred:
+            self._deferred.pop(0)()

@@ -1,0 +1,60 @@
+"""Work that other threads hand to a node's loop, and work that the loop hands to threads, as it waits for a disk."""
+from __future__ import annotations
+
+import os
+import threading
+from collections import deque
+from collections.abc import Callable
+from queue import SimpleQueue
+
+Call = Callable[[], object]
+
+
+class Work:
+    """The loop polls `waker` and runs `calls`. `failed` gets whatever a thread's work raises."""
+
+    def __init__(self, failed: Callable[[BaseException], object]) -> None:
+        self.waker = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
+        self.calls: deque[Call] = deque()
+        self._failed = failed
+        self._jobs: SimpleQueue[tuple[Call, Call] | None] = SimpleQueue()
+        self._threads: list[threading.Thread] = []
+        self._idle: list[None] = []                          # an item for each thread that no job is meant for
+
+    def __del__(self, close: Callable[[int], None] = os.close) -> None:
+        close(self.waker)                                    # not earlier: a late thread could write to a reused number
+
+    def wake(self) -> None:
+        os.eventfd_write(self.waker, 1)
+
+    def post(self, call: Call) -> None:
+        """Any thread: have the loop call this in its next pass."""
+        self.calls.append(call)
+        os.eventfd_write(self.waker, 1)
+
+    def in_thread(self, work: Call, then: Call) -> None:
+        """For the loop: a thread calls `work`, and the loop `then`. No job waits for another, so a slow sync of one log
+        holds up no other; there are as many threads as there have been jobs at a time."""
+        if self._idle:
+            self._idle.pop()
+        else:
+            self._threads.append(threading.Thread(target=self._serve, name="phantomdb-raft-disk", daemon=True))
+            self._threads[-1].start()
+        self._jobs.put((work, then))
+
+    def _serve(self) -> None:
+        while job := self._jobs.get():
+            try:
+                job[0]()
+            except BaseException as error:  # noqa: BLE001    nobody else would see it
+                self._failed(error)
+                return
+            self._idle.append(None)
+            self.post(job[1])
+
+    def join(self) -> None:
+        """After the loop has ended: wait for the jobs that it has begun."""
+        for _ in self._threads:
+            self._jobs.put(None)
+        for thread in self._threads:
+            thread.join()
