@@ -348,6 +348,10 @@ class BitStringLengthMismatch(QueryError):
     code, sqlstate = "bit_string_length_mismatch", "22026"
 
 
+class ExternalRoutineFailure(QueryError):
+    code, sqlstate = "external_routine_invocation_exception", "39000"
+
+
 class InvalidParameterValue(QueryError):
     code, sqlstate = "invalid_parameter_value", "22023"
 

@@ -35,6 +35,7 @@ NAMES = {
         ||, length, octet_length, bit_length, bit_count, substring, substr, overlay, position, strpos, ltrim,
         rtrim, btrim, trim, get_bit, get_byte, set_bit, set_byte, md5, sha224, sha256, sha384, sha512, encode, decode,
         convert_from, convert_to, convert, int2send, int4send, int8send, uuid_send"""),
+    "pgcrypto": _names("digest, hmac, crypt, gen_salt, gen_random_bytes"),
     "moments": _names("""
         +, -, negate, *, /, extract, date_part, date_trunc, date_bin, isfinite, age, overlaps, make_interval,
         justify_days, justify_hours, justify_interval, make_date, make_time, make_timestamp, make_timestamptz,
