@@ -18,7 +18,7 @@ from phantomdb.core.instance import KV_PREFIX, Use, use
 from phantomdb.core.storage.transactions import Isolation, run
 from phantomdb.core.options import Options
 from phantomdb.core.resource import Resource
-from phantomdb.core.roles import Role
+from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role, claims_text, role_named
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
 from phantomdb.core.transactions import Transaction
 
@@ -123,11 +123,17 @@ class Database(Resource):
         self.store.check_usable()
         return self._instance.queries
 
-    def session(self, name: str = "main", user: str = "phantomdb", role: Role | str = Role.ADMIN) -> Session:
-        """A new session on the logical database `name`. This is for frontends; programs use sql() or
-        phantomdb.dbapi."""
+    def session(self, name: str = "main", user: str | None = None, role: AnyRole = Role.ADMIN,
+                claims: Mapping[str, Any] | str | None = None) -> Session:
+        """A new session on the logical database `name`, with the rights of `role` (docs/access.md). Policies read
+        `claims`, a mapping or its JSON, as the setting request.jwt.claims. `user` is what current_user returns; by
+        default that is the role, if it is one of CREATE ROLE."""
         from phantomdb.core.query.session import Session
-        return Session(self, name, user, Role.named(role))
+        role = role_named(role)
+        session = Session(self, name, user if user is not None else role if isinstance(role, str) else OWNER, role)
+        if claims is not None:
+            session.settings[CLAIMS] = claims_text(claims)
+        return session
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
         """Runs SQL. All statements of `text` run in one transaction, unless the text has its own BEGIN. Parameters are

@@ -4,11 +4,13 @@
     WRITER    change rows, take values of sequences, lock; make a collection by its first document, as in MongoDB
     ADMIN     change definitions (tables, collections, indexes, ...), use files on the database's machine
 
-A program that has opened the database is its ADMIN. Other sessions get their role when they are created, and no
-statement can change it. `Session.run`, `Session.define` and the fast statements check it for all languages.
+A program that has opened the database is its ADMIN. Other sessions get their role when they are created.
+`Session.run`, `Session.define` and the fast statements check it for all languages. Beside these three, a session may
+have a role of CREATE ROLE, which is known by its name and may do what is granted to it (core/access).
 """
 from __future__ import annotations
 
+from collections.abc import Mapping
 from enum import IntEnum
 
 from phantomdb.core.errors import InvalidArgument
@@ -30,3 +32,31 @@ class Role(IntEnum):
         if str(name).upper() not in cls.__members__:
             raise InvalidArgument(f"a role is reader, writer or admin, not {name!r}")
         return cls[str(name).upper()]
+
+
+AnyRole = Role | str                     # a text is the name of a role in the catalog
+BUILT_IN = {str(role): role for role in Role}
+OWNER = "phantomdb"                      # the user who owns all objects, and has the role ADMIN
+PUBLIC = "public"                        # in grants and policies: every role
+CLAIMS = "request.jwt.claims"            # the setting that has the claims of a session's user, as JSON
+
+
+def role_named(name: AnyRole) -> AnyRole:
+    """The built-in role of this name, or else the name. InvalidArgument."""
+    if isinstance(name, Role):
+        return name
+    untyped: object = name                                   # programs need not be typed
+    if not isinstance(untyped, str) or not name:
+        raise InvalidArgument(f"a role is reader, writer, admin or a name from CREATE ROLE, not {name!r}")
+    return BUILT_IN.get(name.lower(), name)
+
+
+def claims_text(claims: Mapping[str, object] | str) -> str:
+    """Claims as JSON; a UUID or the like becomes its text. InvalidArgument."""
+    if isinstance(claims, str):
+        return claims
+    import json
+    try:
+        return json.dumps({**claims}, default=str, allow_nan=False)
+    except (TypeError, ValueError) as error:
+        raise InvalidArgument(f"claims are a mapping of JSON values: {error}") from None

@@ -16,7 +16,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterable, Sequence
 from itertools import repeat
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from phantomdb.core.catalog.maps import PersistentMap
 from phantomdb.core.catalog.objects import (
@@ -28,6 +28,7 @@ from phantomdb.core.catalog.objects import (
     ForeignKey,
     Function,
     Index,
+    RoleDefinition,
     Schema,
     Table,
     View,
@@ -58,6 +59,7 @@ VERSION_RANDOM_BITS = 64             # the low bits of `version`; a counter of c
 
 _KIND_NAMES: dict[type, str] = {Table: "table", View: "view", SequenceObject: "sequence"}
 _Name = tuple[int, str]              # (scope, name); the scope is a schema, for schemas a database, and for databases 0
+_ROLES = -1                          # the scope of roles
 
 
 def _no_ids() -> int:
@@ -68,12 +70,13 @@ class Catalog:
     """Use the methods below for look-ups. `objects`: by id; never modify it. `new_id`: returns an id that no object has
     had or will have."""
 
-    __slots__ = ("_functions", "_names", "_users", "new_id", "objects", "stored_version", "version")
+    __slots__ = ("_functions", "_names", "_users", "new_id", "objects", "rights", "stored_version", "version")
 
     def __init__(self, objects: Iterable[CatalogObject] = IMPLIED.values(), version: int = 0,
                  new_id: Callable[[], int] = _no_ids) -> None:
         self.version, self.stored_version, self.new_id = version, version, new_id
         self._functions: dict[_Name, list[Function]] | None = None       # made on first use
+        self.rights: dict[object, Any] = {}                              # by role: core/access/rights.py
         items = list(objects)
         self.objects = PersistentMap((item.id, item) for item in items)
         names: dict[_Name, int] = {}
@@ -152,6 +155,10 @@ class Catalog:
         item = self.objects.get(self._names.get((database, name), 0))
         return item if isinstance(item, Schema) else None
 
+    def role(self, name: str) -> RoleDefinition | None:
+        item = self.objects.get(self._names.get((_ROLES, name), 0))
+        return item if isinstance(item, RoleDefinition) else None
+
     def find_table(self, database: str, schema: str, name: str) -> Table | None:
         of_database = self.database(database)
         of_schema = of_database and self.schema(of_database.id, schema)
@@ -198,6 +205,9 @@ class Catalog:
     def databases(self) -> list[Database]:
         """Ordered by name, as all lists here are."""
         return [item for item in self._members(0) if isinstance(item, Database)]
+
+    def roles(self) -> list[RoleDefinition]:
+        return [item for item in self._members(_ROLES) if isinstance(item, RoleDefinition)]
 
     def schemas(self, database: int) -> list[Schema]:
         return [item for item in self._members(database) if isinstance(item, Schema)]
@@ -285,7 +295,7 @@ class Catalog:
     def _changed(self, number: int, item: CatalogObject | None) -> Catalog:
         old = self.objects.get(number)
         after = Catalog.__new__(Catalog)
-        after.new_id = self.new_id
+        after.new_id, after.rights = self.new_id, {}
         after._functions = None if isinstance(item or old, Function) else self._functions
         after.version = after.stored_version = next_version(self.version)
         after._names, after._users = self._names, self._users
@@ -316,6 +326,8 @@ def _where(item: CatalogObject) -> int:
     """The scope in which its name is unique: see _Name."""
     if isinstance(item, Schema):
         return item.database
+    if isinstance(item, RoleDefinition):
+        return _ROLES
     return 0 if isinstance(item, Database) else item.schema
 
 
@@ -351,6 +363,8 @@ def _raise_duplicate(item: CatalogObject | None, taken: _Name) -> None:
         raise DuplicateSchema(f'schema "{name}" already exists')
     if isinstance(item, Database):
         raise DuplicateObject(f'database "{name}" already exists')
+    if isinstance(item, RoleDefinition):
+        raise DuplicateObject(f'role "{name}" already exists')
     if isinstance(item, Enumeration | Composite | Domain):
         raise DuplicateObject(f'type "{name}" already exists')
     if isinstance(item, Function):

@@ -2,6 +2,7 @@
 
     Database --< Schema --< Table --< Column, Index, Check, ForeignKey
                         --< View, Sequence, Domain, Function; Enumeration, Composite (values.py)
+    RoleDefinition
 
 The catalog stores an expression (default, check, generated column, index, predicate) twice: `text`, as the user wrote
 it, for display, and `bound`, the plan's expression over column ids (core/query/plan.py), for execution. So renaming a
@@ -40,9 +41,56 @@ class StoredExpression:
 
 
 @dataclass(frozen=True, slots=True)
+class RoleDefinition:
+    """CREATE ROLE. Grants, policies and memberships name a role by its name. Reader and writer (core/roles.py) have a
+    definition only once they are altered."""
+
+    id: int
+    name: str
+    member_of: tuple[str, ...] = ()
+    inherits: bool = True                                # it has the rights of these without SET ROLE
+    bypasses_policies: bool = False                      # BYPASSRLS
+    reads_past: bool = False                             # REPLICATION: AS OF, and feeds from an earlier commit
+    can_log_in: bool = False                             # only shown: keys and tokens decide who logs in
+
+
+@dataclass(frozen=True, slots=True)
+class Grant:
+    """One privilege, such as "select", of one role. An object's `grants` are None until its first GRANT or REVOKE."""
+
+    role: str
+    privilege: str
+    column: int = 0                                      # id, or in a view the position from 1; 0: the whole object
+
+
+@dataclass(frozen=True, slots=True)
+class DefaultGrant:
+    """ALTER DEFAULT PRIVILEGES: each new object of the kind gets the grant."""
+
+    kind: str                                            # "table" (views, too), "sequence", "function", "schema"
+    grant: Grant
+    schema: int = 0                                      # only in this one; 0: anywhere
+
+
+@dataclass(frozen=True, slots=True)
+class Policy:
+    """CREATE POLICY. The conditions may have subqueries: of their columns only those that no subquery creates are the
+    table's, and views in them are plan.ViewScan."""
+
+    name: str
+    command: str                                         # "all", "select", "insert", "update" or "delete"
+    roles: tuple[str, ...]
+    using: StoredExpression | None = None                # for rows that exist
+    check: StoredExpression | None = None                # for new rows; None: `using`
+    is_restrictive: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class Database:
     id: int
     name: str
+    grants: tuple[Grant, ...] | None = None
+    default_grants: tuple[DefaultGrant, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +98,7 @@ class Schema:
     id: int
     database: int
     name: str
+    grants: tuple[Grant, ...] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -212,6 +261,10 @@ class Table:
     materialized: View | None = None                     # the query that REFRESH runs to fill it; its id is the table's
     triggers: tuple[Trigger, ...] = ()
     is_populated: bool = True                            # False: a materialized view WITH NO DATA
+    grants: tuple[Grant, ...] | None = None
+    has_row_security: bool = False
+    forces_row_security: bool = False                    # only shown: the owner is the admin, whom no rule concerns
+    policies: tuple[Policy, ...] = ()
 
     def column(self, name: str) -> Column | None:
         return next((column for column in self.columns if column.name == name), None)
@@ -253,6 +306,10 @@ class View:
     query: Query
     depends_on: tuple[int, ...] = ()                     # ids of tables and views
     check_option: str = ""                               # "local" or "cascaded": WITH CHECK OPTION
+    grants: tuple[Grant, ...] | None = None
+    is_invoker: bool = False                             # security_invoker: it reads with the rights of its user
+    is_barrier: bool = False                             # security_barrier, only shown: every view is one
+    reads: tuple[tuple[int, tuple[int, ...]], ...] = ()  # if `is_invoker`: the views that it names, with their columns
 
 
 @dataclass(frozen=True, slots=True)
@@ -267,6 +324,7 @@ class Sequence:
     is_cyclic: bool = False
     cache: int = 1
     owner: tuple[int, int] | None = None                 # (table, column) with which the sequence is dropped
+    grants: tuple[Grant, ...] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -317,6 +375,8 @@ class Function:
     modes: str = ""                                      # of all parameters in order: i(n), o(ut), b(oth), v(ariadic)
     domains: tuple[int | None, ...] = ()                 # of `columns`, or else of the result
     settings: tuple[tuple[str, str], ...] = ()           # SET: (name, value) for the time of a call
+    grants: tuple[Grant, ...] | None = None
+    is_definer: bool = False                             # SECURITY DEFINER: it runs as the admin
 
     @property
     def signature(self) -> str:
@@ -328,7 +388,8 @@ class Function:
         return "v" in self.modes
 
 
-CatalogObject = Database | Schema | Table | View | Sequence | Enumeration | Composite | Domain | Function
+Securable = Database | Schema | Table | View | Sequence | Function
+CatalogObject = Securable | Enumeration | Composite | Domain | RoleDefinition
 
 
 @dataclass(frozen=True, slots=True)

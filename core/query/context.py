@@ -14,6 +14,7 @@ from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import UndefinedObject
 from phantomdb.core.query.values.time_zones import zone_named
+from phantomdb.core.roles import AnyRole, Role
 
 if TYPE_CHECKING:
     from random import Random
@@ -100,6 +101,7 @@ class StatementContext:
     timezone: str = "UTC"                                                    # a name that values/time_zones.py knows
     user: str = "phantomdb"
     session_user: str | None = None                                          # None: the same as `user`
+    role: AnyRole = Role.ADMIN                                               # whose rights apply
     database: str = "main"
     search_path: tuple[str, ...] = ("public",)
     process_id: int = 0                                                      # of the session, as clients see it

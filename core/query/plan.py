@@ -229,6 +229,17 @@ class Scan(Node):
     table: int
     columns: tuple[ScanColumn, ...]
     as_of: Expression | None = None      # a timestamp, or a moment; None: the transaction's snapshot
+    is_invokers: bool = False            # in the query of a view: it is read with the rights of the view's user
+
+
+@dataclass(frozen=True, slots=True)
+class ViewScan(Node):
+    """All rows of a view, for a role that rules may concern: core/access/guard.py puts the view's query in its place.
+    The source of a column is its position, from 1."""
+
+    view: int
+    columns: tuple[ScanColumn, ...]
+    as_of: Expression | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -345,12 +356,14 @@ class Sort(Node):
 
 @dataclass(frozen=True, slots=True)
 class Limit(Node):
-    """`with_ties`: also the rows equal to the last one in the order of the Sort below."""
+    """`with_ties`: also the rows equal to the last one in the order of the Sort below. `is_barrier`: it passes all
+    rows, with an offset of 0, and only keeps conditions that may fail from the rows that its input hides."""
 
     input: Node
     count: Expression | None
     offset: Expression | None = None
     with_ties: bool = False
+    is_barrier: bool = False
 
 
 class SetKind(StrEnum):
@@ -480,8 +493,21 @@ class ViewCheck:
 
 
 @dataclass(frozen=True, slots=True)
+class PolicyCheck:
+    """Row security refuses a change with `message` unless the condition, over stored columns by their ids, is true:
+    for the new row of an "insert" or "update", or for the row that ON CONFLICT or MERGE is about to "update" or
+    "delete"."""
+
+    command: str
+    is_of_new_row: bool
+    condition: Expression
+    message: str
+
+
+@dataclass(frozen=True, slots=True)
 class Insert:
-    """Rows of `source` into a table. Columns without an assignment get their default."""
+    """Rows of `source` into a table. Columns without an assignment get their default. `view`: the one that the
+    statement names instead of the table, if rules may concern its role; `source` then lacks the view's conditions."""
 
     table: int
     source: Node
@@ -489,6 +515,8 @@ class Insert:
     on_conflict: OnConflict | None = None
     returning: Returning | None = None
     checks: tuple[ViewCheck, ...] = ()
+    view: int = 0
+    policies: tuple[PolicyCheck, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -501,6 +529,8 @@ class Update:
     assignments: tuple[Assignment, ...]
     returning: Returning | None = None
     checks: tuple[ViewCheck, ...] = ()
+    view: int = 0
+    policies: tuple[PolicyCheck, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -509,6 +539,7 @@ class Delete:
     source: Node
     key: Column
     returning: Returning | None = None
+    view: int = 0
 
 
 class MergeAction(StrEnum):
@@ -536,6 +567,7 @@ class Merge:
     source: Node
     key: Column
     clauses: tuple[MergeClause, ...]
+    policies: tuple[PolicyCheck, ...] = ()
 
 
 Change = Insert | Update | Delete | Merge

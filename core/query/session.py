@@ -29,7 +29,7 @@ from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.session_services import SessionLocks, SessionSequences
 from phantomdb.core.query.session_routines import SessionRoutines
 from phantomdb.core.query.session_state import Cursor, OpenDatabase, SessionSettings, SessionState
-from phantomdb.core.roles import Role
+from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.stopping import thread
 from phantomdb.core.tables.temporary import mark
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, Tries
@@ -66,8 +66,8 @@ class Savepoint:
 class Session(SessionState):
     """Made by Database.session()."""
 
-    def __init__(self, database: OpenDatabase, name: str = "main", user: str = "phantomdb",
-                 role: Role = Role.ADMIN) -> None:
+    def __init__(self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
+                 ) -> None:
         super().__init__(database, name, user, role)
         self.executor = Executor(self, self.engine.shared(PreparedQueries, self.engine))
         self._owns_transaction = True
@@ -85,9 +85,8 @@ class Session(SessionState):
 
     def another(self) -> Session:
         """A new session with the same role, settings and search path."""
-        session = Session(self._database, self.name, self.user, self.role)
-        session.settings = dict(self.settings)
-        session.search_path = self.search_path
+        session = type(self)(self._database, self.name)
+        session.take_identity(self)
         return session
 
     def nested(self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool) -> T:
@@ -402,6 +401,7 @@ class Session(SessionState):
         """now(), current_user and the like, for the duration of a statement."""
         return statement_context.use(statement_context.StatementContext(
             now=rows.now, timezone=self.settings.get("timezone", "UTC"), user=self.user, database=self.name,
+            session_user=self.session_user, role=self.role,
             search_path=self.search_path, configuration=self.configuration, sequences=SessionSequences(self, rows),
             locks=SessionLocks(self, rows), routines=SessionRoutines(self, rows), catalog=rows.catalog,
             cancellation=self.cancellation, measure=self.engine.figures.size_of))

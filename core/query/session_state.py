@@ -1,25 +1,29 @@
 """The state of a session that statements use: its user, its settings, its open transaction."""
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Literal, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.advisory_locks import AdvisoryHolder
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.query.errors import InsufficientPrivilege, InvalidTransactionState
-from phantomdb.core.roles import Role
+from phantomdb.core.query.errors import InsufficientPrivilege, InvalidParameterValue, InvalidTransactionState
+from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role
 from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S, Isolation, KeyTransaction
 from phantomdb.core.tables.temporary import TemporaryObjects
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.writes import LoneChanges
     from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.access.rights import Rights
     from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.cancellation import Cancellation
     from phantomdb.core.query.context import Configuration
     from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.core.tables.fields import KnownFields
     from phantomdb.core.tables.rows import RowTransaction
 
 ExecutorName = Literal["row", "vector"]
@@ -63,21 +67,35 @@ class SessionSettings:
     only_executor: ExecutorName | None
 
 
-def require(role: Role, least: Role, what: str) -> None:
+def require(role: AnyRole, least: Role, what: str) -> None:
     """Raises InsufficientPrivilege if `role` is below `least`, the role needed to do `what`."""
+    if isinstance(role, str):
+        raise InsufficientPrivilege(f'permission denied: role "{role}" may not {what}')
     if role < least:
         raise InsufficientPrivilege(f"permission denied: a {role} may not {what}")
+
+
+def _rights_of(catalog: Catalog, role: AnyRole) -> Rights:
+    from phantomdb.core.access.rights import rights_of       # the admin's statements never need it
+    return rights_of(catalog, role)
+
+
+def _user_named(name: str) -> tuple[str, AnyRole]:
+    return name, Role.ADMIN if name == OWNER else BUILT_IN.get(name, name)
 
 
 class SessionState:
     """What a statement may ask of its session, and change in it. Session (session.py) adds running statements."""
 
-    def __init__(self, database: OpenDatabase, name: str = "main", user: str = "phantomdb",
-                 role: Role = Role.ADMIN) -> None:
+    def __init__(self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
+                 ) -> None:
         self._database = database                            # keeps it open
         self.engine: QueryEngine = database.queries
-        self.name, self.user, self.role = name, user, role
-        self.may_write = role >= Role.WRITER
+        self.name, self.login = name, (user, role)
+        self.session_user, self.user, self.role = user, user, role           # after SET ROLE and the like
+        self.may_write = role is not Role.READER
+        self.is_in_definer = False                           # a function with SECURITY DEFINER is running
+        self.policy_values: dict[object, tuple[object, ...]] = {}            # computed from settings: core/access
         self.configuration: Configuration | None = None      # the frontend sets it
         self.settings: dict[str, str] = {}
         self._temporary = TemporaryObjects(name)
@@ -121,23 +139,97 @@ class SessionState:
         self.note_scope()
 
     def note_scope(self) -> None:
-        """Updates `scope`, the search path and time zone. The meaning of a text depends on it and on the catalog."""
-        self.scope = self._search_path, self.settings.get("timezone", "UTC")
+        """Updates `scope`: the search path, the time zone, the role, and whether policies are to be applied or refused.
+        The plan of a text depends on it and on the catalog."""
+        settings = self.settings
+        self.scope = self._search_path, settings.get("timezone", "UTC"), self.role, (
+            self.role is Role.ADMIN or settings.get("row_security") != "off")
 
     @property
     def visibility(self) -> Hashable:
         """A value that is equal for two sessions if a query gives the same result in their copies from another()."""
-        return self.name, self.user, self.role, self.search_path, tuple(sorted(self.settings.items()))
+        return self.name, self.login, self.is_in_definer, self.search_path, tuple(sorted(self.settings.items()))
 
     def require(self, role: Role, what: str) -> None:
         """Raises InsufficientPrivilege unless the session has at least this role."""
-        require(self.role, role, what)
+        if self.role is not Role.ADMIN:
+            level = self.rights.level if isinstance(self.role, str) else None
+            require(level if level is not None and level >= role else self.role, role, what)
+
+    # ---------------------------------------------------------------- the role
+
+    @property
+    def rights(self) -> Rights:
+        """What the next statement may do. InsufficientPrivilege: the role does not exist."""
+        return _rights_of(self.catalog, self.role)
+
+    def limits(self, catalog: Catalog) -> Rights | None:
+        """The rights in a catalog; None: no rule can concern the session there."""
+        if self.role is Role.ADMIN:
+            return None
+        rights: Rights = catalog.rights.get(self.role) or _rights_of(catalog, self.role)
+        return rights if rights.is_limited else None
+
+    def known_fields(self, table: Table) -> KnownFields:
+        """The fields of a table. Those found in documents tell of these, so a role gets them only if it sees all."""
+        if table.is_flexible and self.role is not Role.ADMIN and not self.rights.sees_all(table):
+            return self.engine.fields.declared(table)
+        return self.engine.fields.of(table, self.rows)
+
+    def require_role(self, name: str, setting: str) -> None:
+        """Checks a value for the setting "role" or "session_authorization". InvalidParameterValue: there is no such
+        role. InsufficientPrivilege: the session may not take it."""
+        if self.is_in_definer:
+            raise InsufficientPrivilege(f'cannot set parameter "{setting}" within security-definer function')
+        user, role = self.login if setting != "role" else self._authorized()
+        if name == ("none" if setting == "role" else user):
+            return
+        catalog = self.catalog
+        if name not in BUILT_IN and name != OWNER and catalog.role(name) is None:
+            raise InvalidParameterValue(f'role "{name}" does not exist')
+        from phantomdb.core.access.rights import memberships
+        if role is not Role.ADMIN and (setting != "role" or name not in memberships(catalog, str(role),
+                                                                                    only_inherited=False)):
+            raise InsufficientPrivilege(f'permission denied to set {setting.replace("_", " ")} "{name}"')
+
+    def _authorized(self) -> tuple[str, AnyRole]:
+        """The user and the role before SET ROLE."""
+        name = self.settings.get("session_authorization")
+        return self.login if name is None or name == self.login[0] else _user_named(name)
+
+    def note_role(self) -> None:
+        """Updates the user and the role from the settings."""
+        self.session_user, role = user_and_role = self._authorized()
+        if (name := self.settings.get("role", "none")) != "none":
+            user_and_role = _user_named(name)
+        self.may_write = role is not Role.READER and user_and_role[1] is not Role.READER
+        self.user, self.role = (OWNER, Role.ADMIN) if self.is_in_definer else user_and_role
+        self.policy_values = {}
+        self.note_scope()
+
+    @contextmanager
+    def as_definer(self) -> Iterator[None]:
+        """For a function with SECURITY DEFINER: the admin's rights, except that a reader still changes nothing."""
+        before, self.is_in_definer = self.is_in_definer, True
+        self.note_role()
+        try:
+            yield
+        finally:
+            self.is_in_definer = before
+            self.note_role()
+
+    def take_identity(self, other: SessionState) -> None:
+        """Makes a new session see what `other` sees."""
+        self.login, self.is_in_definer, self.settings = other.login, other.is_in_definer, dict(other.settings)
+        self._search_path = other.search_path
+        self.note_role()
 
     # ---------------------------------------------------------------- settings
 
     def configure(self, change: Callable[[], None], *, is_local: bool = False) -> None:
         """Calls `change`, which changes settings of this session. A rollback undoes it. A local change is undone by a
         commit, too, and has no effect outside a transaction."""
+        self.policy_values = {}
         if self._transaction is None and not self._is_alone:
             if not is_local:
                 change()
@@ -170,6 +262,7 @@ class SessionState:
         self.search_path, self.statement_timeout_s = state.search_path, state.statement_timeout_s
         self.default_isolation, self.only_executor = state.default_isolation, state.only_executor
         self.lock_timeout_s = state.lock_timeout_s
+        self.note_role()
 
     # ---------------------------------------------------------------- the transaction
 

@@ -16,6 +16,7 @@ change, a large one after a tenth of its rows have changed.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass, field, replace
@@ -264,6 +265,10 @@ class FieldsCache:
     def of(self, table: Table, rows: RowTransaction | None = None) -> KnownFields:
         """The fields of a table, including those of documents that the transaction of `rows` has written. The commit
         does not validate these reads."""
+        if rows is not None and table.is_flexible:
+            if not rows.sees_all(table):
+                return self.declared(table)
+            rows = rows.unguarded
         known = self._committed(table)
         if not table.is_flexible or rows is None or not rows.transaction.core.write_count:
             return known
@@ -274,6 +279,10 @@ class FieldsCache:
         if self._figures().of(table).row_count == 0:           # without documents the type of _id would be "any"
             return known_fields(fields_of_collection(table.validator, own))
         return known_fields(_joined(known.fields, fields_of_collection("", own)))
+
+    def declared(self, table: Table) -> KnownFields:
+        """The fields of a collection without those that only its documents tell."""
+        return _declared(table.validator)
 
     def columns(self, table: Table, rows: RowTransaction | None = None) -> tuple[Column, ...]:
         """The columns that SQL shows for a table; for a collection, those that `SELECT *` returns."""
@@ -314,6 +323,11 @@ class FieldsCache:
                 return False
             entry.as_of = now                                # the next comparison then covers a shorter range
         return True
+
+
+@lru_cache(256)
+def _declared(validator: str) -> KnownFields:
+    return known_fields(fields_of_collection(validator, ()))
 
 
 def _joined(fields: Sequence[Field], others: Sequence[Field]) -> tuple[Field, ...]:

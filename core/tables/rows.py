@@ -28,14 +28,18 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import KeyTransaction
 
 
-class _Default:
-    __slots__ = ()
+class _Mark:
+    __slots__ = ("_name",)
+
+    def __init__(self, name: str) -> None:
+        self._name = name
 
     def __repr__(self) -> str:
-        return "DEFAULT"
+        return self._name
 
 
-DEFAULT: Final = _Default()          # among the values of an insert or update: the column's default
+DEFAULT: Final = _Mark("DEFAULT")    # among the values of an insert or update: the column's default
+HIDDEN: Final = _Mark("HIDDEN")      # in a row, for the value of a column that the session's role may not read
 
 
 class ConstraintModes(NamedTuple):
@@ -99,6 +103,16 @@ class RowTransaction:
         self._pending: PendingChecks | None = None
         self.constraint_modes = _AS_DECLARED
         self.routines: Routines | None = None                # of the session that writes; None: triggers run no blocks
+
+    @property
+    def unguarded(self) -> RowTransaction:
+        """All rows, for code that applies the rights of roles itself: core/access/rows.py has the subclass that hides
+        some."""
+        return self
+
+    def sees_all(self, table: Table) -> bool:
+        """Whether no row or column of the table is hidden."""
+        return True
 
     @property
     def now(self) -> datetime.datetime:

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.context import Configuration
     from phantomdb.core.query.session_routines import CallingSession
     from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.roles import AnyRole
     from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
@@ -52,7 +53,7 @@ class Attempt:
     """One run of a fast change. `open_rows`: those of the explicit transaction, if there is one."""
 
     __slots__ = ("_now", "caller", "catalog", "core", "open_rows", "scope", "trigger_depth")
-    cancellation = session_user = statement_started = None
+    cancellation = statement_started = None
 
     def __init__(self, caller: SessionState, catalog: Catalog, core: TransactionCore, open_rows: RowTransaction | None
                  ) -> None:
@@ -83,6 +84,14 @@ class Attempt:
     @property
     def user(self) -> str:
         return self.caller.user
+
+    @property
+    def session_user(self) -> str:
+        return self.caller.session_user
+
+    @property
+    def role(self) -> AnyRole:
+        return self.caller.role
 
     @property
     def database(self) -> str:

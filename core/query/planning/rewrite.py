@@ -154,7 +154,7 @@ def references(tree: Any) -> set[int]:
 def outputs(node: plan.Node) -> tuple[plan.Column, ...]:
     """The output columns of a node."""
     match node:
-        case plan.Scan() | plan.VirtualTable() | plan.RowsByKey():
+        case plan.Scan() | plan.VirtualTable() | plan.RowsByKey() | plan.ViewScan():
             return tuple(item.column for item in node.columns)
         case plan.Values() | plan.CommonScan() | plan.SetOperation() | plan.Distinct(on=None):
             return node.columns

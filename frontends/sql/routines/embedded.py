@@ -297,7 +297,7 @@ class EmbeddedExpression(EmbeddedStatement):
 def _is_current(running: context.StatementContext, frame: Frame) -> bool:
     """Whether the context of the statement around the routine has not been outdated by the routine."""
     return running.catalog is frame.rows.catalog and running.configuration is frame.session.configuration and (
-        (running.search_path, running.timezone) == frame.session.scope)
+        (running.search_path, running.timezone, running.role) == frame.session.scope[:3])
 
 
 def _compiled(value: plan.Expression, inputs: Sequence[_Input]) -> Callable[[list[Any]], Any]:

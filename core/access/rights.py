@@ -1,0 +1,172 @@
+"""What a role may do in one catalog.
+
+    admin             owns everything, and no rule applies to it
+    reader, writer    need no grants, but obey policies
+    any other role    may do what is granted to it, to the roles that it inherits from, and to PUBLIC
+"""
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from phantomdb.core.catalog.objects import (
+    DEFAULT_SCHEMA, Database, Function, Grant, Policy, RoleDefinition, Schema, Securable, Sequence, Table, View,
+)
+from phantomdb.core.query.errors import InsufficientPrivilege
+from phantomdb.core.roles import BUILT_IN, PUBLIC, AnyRole, Role
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+
+_OF_READERS = frozenset({"select", "usage", "execute", "connect", "temporary"})
+_NOT_OF_WRITERS = frozenset({"create", "references", "trigger"})
+_KINDS: dict[type, str] = {Table: "table", View: "view", Sequence: "sequence", Function: "function", Schema: "schema",
+                           Database: "database"}
+
+
+def rights_of(catalog: Catalog, role: AnyRole) -> Rights:
+    """The rights of a role, cached with the catalog. InsufficientPrivilege: there is no such role."""
+    rights: Rights | None = catalog.rights.get(role)
+    if rights is None:
+        rights = catalog.rights[role] = Rights(catalog, role)
+    return rights
+
+
+def grants_of(item: Securable) -> tuple[Grant, ...]:
+    """The grants on an object; before its first GRANT or REVOKE, those that it has by itself."""
+    if item.grants is not None:
+        return item.grants
+    if isinstance(item, Database):
+        return (Grant(PUBLIC, "connect"),)
+    return (Grant(PUBLIC, "usage"),) if isinstance(item, Schema) and item.name == DEFAULT_SCHEMA else ()
+
+
+def kind_of(item: Securable) -> str:
+    """The word for an object in messages."""
+    if isinstance(item, Table) and item.materialized is not None:
+        return "materialized view"
+    return "procedure" if isinstance(item, Function) and item.is_procedure else _KINDS[type(item)]
+
+
+def column_ids(relation: Table | View) -> list[int]:
+    """The numbers by which grants name columns: the ids of a table's, the positions of a view's from 1."""
+    if isinstance(relation, View):
+        return list(range(1, len(relation.column_names) + 1))
+    return [column.id for column in relation.columns]
+
+
+def memberships(catalog: Catalog, name: str, *, only_inherited: bool) -> dict[str, RoleDefinition | None]:
+    """A role and all that it is a member of, directly or not. A built-in role has no definition until it is altered."""
+    found: dict[str, RoleDefinition | None] = {}
+    waiting = [name]
+    while waiting:
+        if (name := waiting.pop()) not in found:
+            definition = found[name] = catalog.role(name)
+            if definition is not None and (definition.inherits or not only_inherited):
+                waiting += definition.member_of
+    return found
+
+
+class Rights:
+    """All threads may share it. `is_limited` is false if no rule can concern the role, so that its statements need no
+    check. `key` tells apart, for one catalog, the roles that may not share a plan or a schema."""
+
+    def __init__(self, catalog: Catalog, role: AnyRole) -> None:
+        inherited = memberships(catalog, str(role), only_inherited=True)
+        own = inherited[str(role)]
+        if own is None and isinstance(role, str):
+            raise InsufficientPrivilege(f'role "{role}" does not exist')
+        self.role, self._objects = role, catalog.objects
+        self.names = frozenset((*inherited, PUBLIC))
+        self.role_ids = frozenset([item.id for item in inherited.values() if item is not None])
+        self.level = max((BUILT_IN[name] for name in inherited if name in BUILT_IN), default=None)
+        self._bypasses = role is Role.ADMIN or (own is not None and own.bypasses_policies)
+        self.may_read_past = role is Role.ADMIN or (own is not None and own.reads_past)
+        self.is_limited = isinstance(role, str) or (not self._bypasses and any(
+            isinstance(item, Table) and item.has_row_security for item in catalog.objects.values()))
+        self.key = role if self.is_limited else None
+
+    # ---------------------------------------------------------------- grants
+
+    def may(self, privilege: str, item: Securable, column: int | None = None) -> bool:
+        """Whether the role has the privilege on the object, or on that column of it."""
+        if self.level is not None and (self.level is Role.ADMIN or (
+                privilege not in _NOT_OF_WRITERS if self.level is Role.WRITER
+                else privilege in _OF_READERS and not (privilege == "usage" and isinstance(item, Sequence)))):
+            return True
+        return any(grant.privilege == privilege and grant.role in self.names and grant.column in (0, column)
+                   for grant in grants_of(item))
+
+    def may_any(self, privilege: str, relation: Table | View) -> bool:
+        """Whether it has the privilege on the relation, or on some column."""
+        return self.may(privilege, relation) or any(self.may(privilege, relation, column)
+                                                    for column in column_ids(relation))
+
+    def may_use(self, item: Table | View | Sequence | Function) -> bool:
+        """Whether it may name the object, which takes USAGE on its schema and CONNECT on its database."""
+        return self._closed_to(item) is None
+
+    def _closed_to(self, item: Table | View | Sequence | Function) -> Schema | Database | None:
+        schema = self._objects[item.schema]
+        assert isinstance(schema, Schema)
+        database = self._objects[schema.database]
+        assert isinstance(database, Database)
+        return database if not self.may("connect", database) else None if self.may("usage", schema) else schema
+
+    def require_use(self, item: Table | View | Sequence | Function) -> None:
+        if (closed := self._closed_to(item)) is not None:
+            raise denied(closed)
+
+    def require(self, privilege: str, item: Securable, columns: Iterable[int] | None = None) -> None:
+        """Raises InsufficientPrivilege unless it has the privilege on the object, or else on all `columns`; if these
+        are none, on some column."""
+        if self.may(privilege, item):
+            return
+        if columns is not None and isinstance(item, Table | View):
+            named = list(columns)
+            if all(self.may(privilege, item, column) for column in named) if named else self.may_any(privilege, item):
+                return
+        raise denied(item)
+
+    def hidden_columns(self, table: Table) -> frozenset[int]:
+        """The ids of the columns that it may not read."""
+        return frozenset([column for column in column_ids(table) if not self.may("select", table, column)])
+
+    # ---------------------------------------------------------------- policies
+
+    def has_policies(self, table: Table) -> bool:
+        """Whether row security applies to the role in this table, with or without a policy for it."""
+        return table.has_row_security and not self._bypasses
+
+    def policies(self, table: Table, command: str) -> list[Policy]:
+        """Those that apply to the role for "select", "insert", "update" or "delete", by name."""
+        return sorted((policy for policy in table.policies if policy.command in (command, "all")
+                       and not self.names.isdisjoint(policy.roles)), key=lambda policy: policy.name)
+
+    def sees_all(self, table: Table) -> bool:
+        """Whether it may read every row and column, so that figures about the table tell it nothing new."""
+        return not self.is_limited or (not self.has_policies(table) and self.may("select", table)
+                                       and self.may_use(table))
+
+    def is_free_in(self, table: Table) -> bool:
+        """Whether no rule limits what it reads and changes in the table. A reader's session refuses changes itself."""
+        return not self.is_limited or (self.sees_all(table) and (isinstance(self.role, Role) or (
+            all(self.may(privilege, table) for privilege in ("insert", "update", "delete"))
+            and all(column.sequence is None for column in table.columns))))
+
+    def require_figures(self, what: str, tables: Iterable[Table] | None = None) -> None:
+        """Refuses plans and estimates, which tell of hidden rows. `tables`: those that they are about; None: any."""
+        if self.is_limited and (isinstance(self.role, str) or tables is None or not all(map(self.sees_all, tables))):
+            raise InsufficientPrivilege(f'permission denied: {what} would tell role "{self.role}" of hidden rows')
+
+    def require_past(self, table: Table | View, what: str) -> None:
+        """Refuses earlier states, which may have rows that were hidden then or have been removed since."""
+        if not self.may_read_past and (isinstance(self.role, str) or (
+                isinstance(table, Table) and self.has_policies(table))):
+            raise InsufficientPrivilege(f"permission denied for {what} of {table.name}: it takes ALTER ROLE "
+                                        f"{self.role} REPLICATION", table=table.name)
+
+
+def denied(item: Securable) -> InsufficientPrivilege:
+    return InsufficientPrivilege(f"permission denied for {kind_of(item)} {item.name}",
+                                 table=item.name if isinstance(item, Table | View) else None)
