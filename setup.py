@@ -1,4 +1,4 @@
-"""Builds the extensions of core/_ext and phantomdb/protocol/_ext. All else about the package is in pyproject.toml.
+"""Builds the extensions: the .pyx files of the folders named _ext. All else about the package is in pyproject.toml.
 
 Environment, all optional:
   PHANTOMDB_DEBUG=1           the invariants build: bounds checks, assertions, object counts, symbols. It goes to
@@ -22,7 +22,8 @@ from Cython.Compiler.Errors import CompileError
 from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
 
-SOURCES = Path("phantomdb/core/_ext"), Path("phantomdb/protocol/_ext")      # through the link, as Python sees them
+# Through the links, as Python sees them.
+SOURCES = Path("phantomdb/core/_ext"), Path("phantomdb/protocol/_ext"), Path("phantomdb/frontends/postgres/_ext")
 JOBS = 2
 SANITIZER = os.environ.get("PHANTOMDB_SANITIZE", "")
 CHECKED = bool(SANITIZER) or os.environ.get("PHANTOMDB_DEBUG") == "1"

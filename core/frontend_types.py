@@ -2,10 +2,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, TypeVar, runtime_checkable
 
 if TYPE_CHECKING:
+    from phantomdb.core.errors import PhantomError
     from phantomdb.core.query.session import Session
+
+T = TypeVar("T")
+# A statement waits for its turn and has the time limit of requests, a transfer that of files. "control" has neither.
+RequestKind = Literal["statement", "transfer", "control"]
+FIRST_BYTES = 8                          # of a connection, which tell its protocol
 
 
 class Frontend(Protocol):
@@ -35,6 +41,100 @@ class WireFrontend(Frontend, Protocol):
     def connect(self, login: Callable[[str | None], Session]) -> Connection:
         """A connection for a new client. `login(key)` returns a session for a key of the server, and login(None) one
         for a client without a key. It refuses with a PhantomError whose code is "unauthorized" or "overloaded"."""
+
+
+class Scram(Protocol):
+    """The server's side of one login by SCRAM-SHA-256. Its methods refuse with the code "unauthorized"."""
+
+    signature: bytes                     # the server's last message, after Host.log_in()
+
+    def challenge(self, first: bytes) -> bytes:
+        """The answer to the client's first message."""
+
+    def respond(self, final: bytes) -> None:
+        """Takes the client's last message."""
+
+
+class Host(Protocol):
+    """The server as one Conversation sees it. A conversation has one session."""
+
+    is_exposed: bool                     # the client is on another machine and has no TLS: it must not send a key
+    file_bytes_max: int                  # of a file that the client sends
+
+    @property
+    def needs_key(self) -> bool: ...
+
+    def scram(self, user: str) -> Scram | None:
+        """None: the client may have a key that is older than SCRAM here, and must send it."""
+
+    def log_in(self, key: str | Scram | None, *databases: str) -> Session:
+        """The session of that key, in the first of the databases that exists. The host closes it. It refuses with the
+        codes "unauthorized", "overloaded", "undefined_database" and "not_leader"."""
+
+    def run(self, route: str, work: Callable[[], T], kind: RequestKind = "statement") -> T:
+        """Runs a request: all that uses the session belongs into one. `route` names it in the log and the metrics, so
+        it must be one of a few fixed words. Raises the errors of `work`, and those of the server's limits."""
+
+    def begin(self) -> None:
+        """Begins a transaction in answer_at_once(). It refuses with the code "overloaded"."""
+
+    def send(self, data: bytes) -> None:
+        """Sends a part of an answer, then waits while the client has much to read. Raises StatementCancelled."""
+
+    def wake(self) -> None:
+        """Has receive(b"") called soon, if the conversation `has_more`. Any thread may call this."""
+
+    def interrupt(self) -> None:
+        """Cancels the request that runs. Any thread may call this."""
+
+
+class Conversation(Protocol):
+    """One client of a protocol that knows where its messages end. The server makes one call at a time."""
+
+    is_open: bool                        # False: the connection ends when the answers have been sent
+
+    @property
+    def has_more(self) -> bool:
+        """Whether receive(b"") has something to send."""
+
+    @property
+    def pending_bytes(self) -> int:
+        """How much it has of a message that is not complete."""
+
+    def receive(self, data: bytes) -> bytes:
+        """As in Connection. It runs in a thread of its own, so it may block."""
+
+    def answer_at_once(self, data: bytes) -> bytes | None:
+        """Called before receive() in the thread that serves all clients, so it must neither block nor take long, and
+        needs no Host.run(). None: nothing has happened, and the bytes go to receive()."""
+
+    def refusal(self, error: PhantomError) -> bytes:
+        """The last message of a connection that the server ends."""
+
+    def close(self) -> None: ...
+
+
+class Greeting(NamedTuple):
+    """What the server sends before a conversation begins, and whether TLS comes next."""
+
+    answer: bytes
+    starts_tls: bool
+
+
+@runtime_checkable
+class HostedFrontend(Frontend, Protocol):
+    """A frontend with a wire protocol that needs more of the server than a WireFrontend gets."""
+
+    port: int                            # its default port
+
+    def recognizes(self, first: bytes) -> bool:
+        """Whether a connection to the node port that begins so may be one of this protocol. It is asked again until
+        there are FIRST_BYTES."""
+
+    def greet(self, first: bytes, *, offers_tls: bool) -> Greeting | None:
+        """None: the conversation begins with these bytes. Otherwise they are used up, and it is asked again."""
+
+    def converse(self, host: Host) -> Conversation: ...
 
 
 class GraphqlResponse(Protocol):

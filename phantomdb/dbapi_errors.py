@@ -16,6 +16,7 @@ Our error stays as `__cause__`; `sqlstate` is PostgreSQL's code of five characte
 from __future__ import annotations
 
 from phantomdb.core import errors as core
+from phantomdb.core.sqlstates import sqlstate_of
 
 
 class Warning(Exception):  # noqa: A001  (its name in PEP 249)
@@ -93,22 +94,6 @@ _BY_STATE: dict[str, type[DatabaseError]] = {
     "25": InternalError, "26": ProgrammingError, "2B": ProgrammingError, "3B": InternalError, "3D": ProgrammingError,
     "3F": ProgrammingError, "42": ProgrammingError, "44": ProgrammingError, "P0": ProgrammingError,
     "XX": InternalError}
-
-# The codes of storage errors, most specific first.
-_STATES: tuple[tuple[type[core.PhantomError], str], ...] = (
-    (core.RetryableConflict, "40001"), (core.OutOfMemory, "53200"), (core.DiskFull, "53100"),
-    (core.LimitExceeded, "54000"), (core.InvalidArgument, "22023"), (core.DatabaseClosed, "08003"),
-    (core.DatabaseLocked, "55006"), (core.FileMissing, "58P01"), (core.FileAlreadyExists, "58P02"),
-    (core.StorageError, "58030"), (core.CorruptionError, "XX001"), (core.TransactionClosed, "25P01"),
-    (core.SnapshotTooOld, "72000"), (core.WritesStopped, "58030"), (core.ForkedProcess, "08006"),
-    (core.NewerFormat, "0A000"))
-
-
-def sqlstate_of(error: core.PhantomError) -> str:
-    """PostgreSQL's code for an error of ours."""
-    if (state := getattr(error, "sqlstate", None)) is not None:
-        return str(state)
-    return next((state for kind, state in _STATES if isinstance(error, kind)), "XX000")
 
 
 def translated(error: BaseException) -> Error:

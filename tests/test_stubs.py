@@ -23,7 +23,8 @@ SOURCES = Path(__file__).resolve().parent.parent / "phantomdb"
 def names(pattern: str) -> list[str]:
     """Of the modules below each _ext, without "phantomdb."."""
     return sorted(".".join(path.relative_to(SOURCES).with_suffix("").parts)
-                  for package in ("core", "protocol") for path in (SOURCES / package / "_ext").rglob(pattern))
+                  for package in ("core", "protocol", "frontends/postgres")
+                  for path in (SOURCES / package / "_ext").rglob(pattern))
 
 
 EXTENSIONS = names("*.pyx")

@@ -81,6 +81,7 @@ class Builder:
         self.parameter_types = list(parameter_types)
         self.same_parameters: Mapping[int, int] = {}         # parameters that stand for another one
         self.mismatches: Mapping[tuple[str, ...], int] = {}  # how often a field had a value of another type, by path
+        self.asked_types: dict[int, Type] = {}               # to which each untyped parameter was first converted
         self.is_kept = False                                 # the plan is cached for later statements
         self._last_column = 0
         self._rows: dict[plan.Expression, RowParts] = {}     # what row() has made them of
@@ -118,7 +119,8 @@ class Builder:
             raise UndefinedParameter(f"there is no parameter ${index + 1}: {len(self.parameter_types)} were given",
                                      position=position)
         type_ = self.parameter_types[index]
-        return plan.Parameter(type_, index, is_untyped=type_.kind in (Kind.TEXT, Kind.NULL))
+        return plan.Parameter(type_, index, is_untyped=type_.kind in (Kind.TEXT, Kind.NULL) and not (
+            type_.form or type_.enumeration))
 
     # ---------------------------------------------------------------- conversions
 
@@ -129,6 +131,8 @@ class Builder:
         if isinstance(expression, plan.Literal) and is_untyped(expression):
             return self._typed(expression, target, is_explicit, position)
         if isinstance(expression, plan.Parameter) and is_untyped(expression):
+            if target.kind is not Kind.NULL:
+                self.asked_types.setdefault(expression.index, target)
             typed = plan.Parameter(source, expression.index)
             return typed if source == target else plan.Cast(target, typed, is_explicit)
         if _is_list(expression, target):

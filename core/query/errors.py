@@ -64,6 +64,10 @@ class UndefinedStatement(UndefinedObject):
     code, sqlstate = "undefined_statement", "26000"
 
 
+class UndefinedDatabase(QueryError):
+    code, sqlstate = "undefined_database", "3D000"
+
+
 class UndefinedSchema(QueryError):
     code, sqlstate = "undefined_schema", "3F000"
 
@@ -86,6 +90,10 @@ class DuplicateColumn(QueryError):
 
 class DuplicateObject(QueryError):
     code, sqlstate = "duplicate_object", "42710"
+
+
+class DuplicateStatement(DuplicateObject):
+    code, sqlstate = "duplicate_statement", "42P05"
 
 
 class UndefinedCursor(QueryError):
@@ -324,6 +332,10 @@ class InvalidTextRepresentation(QueryError):
     code, sqlstate = "invalid_text_representation", "22P02"
 
 
+class InvalidBinaryRepresentation(QueryError):
+    code, sqlstate = "invalid_binary_representation", "22P03"
+
+
 class UntranslatableCharacter(InvalidTextRepresentation):
     code, sqlstate = "untranslatable_character", "22P05"
 
@@ -448,6 +460,10 @@ class StatementCancelled(QueryError):
 
 class StatementTimeout(StatementCancelled):
     code, advice = "statement_timeout", "the statement took longer than statement_timeout"
+
+
+class SessionTerminated(QueryError):
+    code, sqlstate, advice = "session_terminated", "57P01", "terminating connection due to administrator command"
 
 
 class LockNotAvailable(QueryError):

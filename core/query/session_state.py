@@ -3,6 +3,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
+from functools import cached_property
 from typing import TYPE_CHECKING, Literal, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from phantomdb.core.access.rights import Rights
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.backends import Backend
     from phantomdb.core.query.cancellation import Cancellation
     from phantomdb.core.query.context import Configuration
     from phantomdb.core.query.engine import QueryEngine
@@ -126,6 +128,14 @@ class SessionState:
         self.advisory_holder = AdvisoryHolder()
         self.commits: Commits | None = None
         self.lone_changes: LoneChanges | None = None         # created on first use (fast/statements.py)
+
+    @cached_property
+    def backend(self) -> Backend:
+        """This session as others see it. It gets its number when that is first asked for."""
+        from phantomdb.core.query.backends import Backend, Backends
+        backend = Backend(self.user)
+        self.engine.shared(Backends)[backend.number] = backend
+        return backend
 
     @property
     def search_path(self) -> tuple[str, ...]:

@@ -11,7 +11,6 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.query import context, plan
@@ -28,7 +27,7 @@ from phantomdb.frontends.sql.binders import BaseQueryBinder
 from phantomdb.frontends.sql.collections import CollectionFields
 from phantomdb.frontends.sql.names import Names, require_populated
 from phantomdb.frontends.sql.parameters import (
-    Parameters, equal_parameters, parameter_types, parameter_values, passed_types,
+    Parameters, TypedValues, equal_parameters, parameter_types, parameter_values, passed_types,
 )
 from phantomdb.frontends.sql.parse import CHANGES
 from phantomdb.frontends.sql.plan_cache import BoundStatement, FastStatements, PlanCache
@@ -45,12 +44,11 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-@dataclass(frozen=True, slots=True)
 class PreparedStatement:
-    """A statement of PREPARE. `types`: as declared, maybe none."""
+    """A statement of PREPARE, or of a protocol. `types`: as declared, maybe none."""
 
-    statement: parse.Statement
-    types: tuple[Type, ...]
+    def __init__(self, statement: parse.Statement, types: tuple[Type, ...]) -> None:
+        self.statement, self.types = statement, types
 
 
 class BaseSqlSession(ABC):
@@ -164,6 +162,8 @@ class BaseSqlSession(ABC):
         catalog = self.session.catalog
         types, names = passed_types(parameters)
         key: tuple[Any, ...] = (statement.text, types, names, catalog.version, self.session.name, self.session.scope)
+        if is_typed := isinstance(parameters, TypedValues):
+            key = (*key, TypedValues)
         same: dict[int, int] = {}
         if self._plans.bound.get(key, self) is None:
             same = equal_parameters(statement.parameters, parameters)
@@ -178,7 +178,7 @@ class BaseSqlSession(ABC):
         try:
             with self.binding(queries.names):
                 entry = self.planned(queries, queries.statement(statement.node), CHANGES.get(statement.kind, "SELECT"),
-                                     statement.parameters)
+                                     statement.parameters, is_typed=is_typed)
         except (GroupingError, InvalidColumnReference):
             if same or not equal_parameters(statement.parameters, parameters):
                 raise
@@ -210,8 +210,8 @@ class BaseSqlSession(ABC):
                                                     search_path=names.search_path, catalog=names.catalog))
 
     def planned(self, queries: BaseQueryBinder, tree: plan.Query | plan.Change, tag: str,
-                keys: tuple[int | str, ...] = ()) -> BoundStatement:
-        """Makes a statement that `queries` has bound ready to run."""
+                keys: tuple[int | str, ...] = (), *, is_typed: bool = False) -> BoundStatement:
+        """Makes a statement that `queries` has bound ready to run. `is_typed`: its parameters are TypedValues."""
         queries.require_moments_used()
         if queries.calls_routines:
             from phantomdb.frontends.sql.routines.inlining import prepared
@@ -229,7 +229,7 @@ class BaseSqlSession(ABC):
             obstacle = "sql_parameter_types"
         else:
             fast = prepare(bound, self.session.executor.prepared, catalog, tag, used,
-                           is_typed=queries.variables is not None)
+                           is_typed=is_typed or queries.variables is not None)
             obstacle = fast_paths.obstacle_in(bound) if fast is None else None
         return BoundStatement(bound, keys, tag, used, fast, obstacle, catalog.version, fields.versions)
 

@@ -13,13 +13,13 @@ from __future__ import annotations
 
 import io
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from contextvars import ContextVar
 from typing import IO, TYPE_CHECKING, Any
 
 from phantomdb.core.query.errors import (
-    DatatypeMismatch, FeatureNotSupported, InvalidParameterValue, SyntaxFailure, UndefinedColumn,
+    DatatypeMismatch, FeatureNotSupported, InvalidParameterValue, QueryError, SyntaxFailure, UndefinedColumn,
 )
 from phantomdb.core.query.transfer.export import appearing, export, write
 from phantomdb.core.query.transfer.load import load_batches
@@ -27,6 +27,7 @@ from phantomdb.core.query.transfer.batches import batches_of
 from phantomdb.core.query.transfer.files import FileFormat, encoding_named, nesting_checked, spooled
 from phantomdb.core.query.result import Result
 from phantomdb.core.roles import Role
+from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.extensions import MARK
 from phantomdb.frontends.sql.names import table_of
 from phantomdb.frontends.sql.parse import Node, Statement, location_of, part, query_of, split, text_of
@@ -35,15 +36,17 @@ from phantomdb.frontends.sql.settings import is_true, options_of, text_of_consta
 if TYPE_CHECKING:
     from phantomdb.core.query.transfer.source import Form
     from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.transfer.values import Batch
+    from phantomdb.core.values import Type
     from phantomdb.frontends.sql.base_session import BaseSqlSession
     from phantomdb.frontends.sql.parameters import Parameters
 
 _KINDS = {"text": "text", "csv": "csv", "jsonl": "jsonl", "ndjson": "jsonl", "json": "jsonl", "parquet": "parquet",
-          "arrow": "arrow", "excel": "excel", "auto": "auto"}
-_OPTIONS = {"format", "delimiter", "null", "header", "quote", "escape", "encoding"}
+          "arrow": "arrow", "excel": "excel", "auto": "auto", "binary": "binary"}
+_OPTIONS = {"format", "delimiter", "null", "header", "quote", "escape", "encoding", "freeze"}
 _FOUND_OUT = {"format", "delimiter", "null", "header", "quote", "encoding", "decimal", "dates", "skip", "sheet"}
 _FORCING = ("force_quote", "force_null", "force_not_null")       # these name columns
-_UNSUPPORTED = {"freeze", "on_error", "default", "log_verbosity", "reject_limit"}
+_UNSUPPORTED = {"on_error", "default", "log_verbosity", "reject_limit"}
 
 # Set while a client's text runs: (path, whether it is read) -> the client's file, if it has sent or expects that one.
 client_files: ContextVar[Callable[[str, bool], IO[bytes] | None] | None] = ContextVar("client_files", default=None)
@@ -58,42 +61,91 @@ def paths_of(text: str) -> list[tuple[str, bool]]:
 
 def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     """SyntaxFailure, FeatureNotSupported, InsufficientPrivilege, and what reading, writing and inserting raise."""
-    for name, what in (("is_program", "COPY with PROGRAM"), ("whereClause", "COPY ... WHERE")):
-        if name in node:
-            raise FeatureNotSupported(what, position=location_of(node[name]))
+    if "is_program" in node:
+        raise FeatureNotSupported("COPY with PROGRAM")
     file, parameters = _file(statement, node.get("filename"), parameters)
     if isinstance(file, str) and (open_file := client_files.get()) is not None:
         file = open_file(file, "is_from" in node) or file
     if isinstance(file, str):
         sql.session.require(Role.ADMIN, "use files of the server")
-    options = node.get("options", [])
-    is_read = "is_from" in node
-    form = _format(options, is_read) if _form_of(options) is None or not is_read else FileFormat("auto")
+    form, (table, columns) = _stated(sql, node), _target(sql, node)
+    if table is not None and "is_from" in node:
+        with nullcontext(file) if isinstance(file, str) else spooled(
+                file, sql.session.engine.store.options.temporary_folder) as path:
+            return _load(sql, statement, table, columns, path, form)
+    if table is not None and table.is_flexible and form.kind == "jsonl" and not columns:
+        from phantomdb.core.query.transfer.documents import export_documents
+        with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
+            return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
+    count = sql.stream(_source(statement, table, columns, form), lambda rows: export(rows, file, form)
+                       if isinstance(file, str) else write(rows, file, form), parameters)
+    return Result(tag="COPY", row_count=count)
+
+
+def stream_of(sql: BaseSqlSession, statement: Statement) -> tuple[bool, bool, int] | None:
+    """(whether it reads, whether it is binary, number of columns) of COPY FROM STDIN or TO STDOUT; None for another
+    COPY. Raises what is wrong with the statement before any data."""
+    _, node = part(statement.node)
+    if "filename" in node:
+        return None
+    try:
+        form, (table, columns) = _stated(sql, node), _target(sql, node)
+        is_binary = form.kind not in ("text", "csv", "jsonl")
+        if table is not None and "is_from" in node:
+            _load_nothing(sql, statement, table, columns)
+            return True, is_binary, len(columns or _stored_names(table))
+        from phantomdb.frontends.sql.descriptions import describe
+        described = describe(sql, _source(statement, table, columns, form), ()).columns
+    except QueryError as error:
+        raise statement.placed(error) from None
+    if described is None:
+        raise FeatureNotSupported("COPY query must have a RETURNING clause")
+    return False, is_binary, len(described[0])
+
+
+def _load_nothing(sql: BaseSqlSession, statement: Statement, table: Table, columns: list[str]) -> None:
+    """Raises if the session may not load these columns, so that its client need not send the rows first."""
+    if not table.is_flexible:
+        names = columns or _stored_names(table)
+        load_batches(sql.session, table, names, _filtered(sql, statement, table, names, iter(())))
+
+
+def _stated(sql: BaseSqlSession, node: Node) -> FileFormat:
+    """The format that the options state. A client's own data is in its encoding."""
+    options, is_read = node.get("options", []), "is_from" in node
+    encoding = "UTF8" if "filename" in node else sql.session.settings.get("client_encoding", "UTF8")
+    form = _format(options, is_read, CODECS[encoding]) if _form_of(options) is None or not is_read else FileFormat(
+        "auto")
     if form.kind == "auto" and not is_read:
         raise InvalidParameterValue("FORMAT auto goes with COPY FROM")
+    return form
+
+
+def _target(sql: BaseSqlSession, node: Node) -> tuple[Table | None, list[str]]:
+    """The table, unless there is a query, and the columns that are named."""
     columns = [text_of(item) for item in node.get("attlist", ())]
     if "query" in node:
-        source = statement.inner(node["query"])
-    else:
-        table = table_of(sql.names(), node["relation"])
-        for column in columns:
-            if table.column(column) is None and not table.is_flexible:
-                raise UndefinedColumn(f'column "{column}" of relation "{table.name}" does not exist', column=column)
-        if is_read:
-            if isinstance(file, str):
-                return _load(sql, table, columns, file, form, _form_of(options))
-            with spooled(file, sql.session.engine.store.options.temporary_folder) as path:
-                return _load(sql, table, columns, path, form, _form_of(options))
-        if table.is_flexible and form.kind == "jsonl" and not columns:
-            from phantomdb.core.query.transfer.documents import export_documents
-            with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
-                return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
-        fields: list[Node] = [{"String": {"sval": name}} for name in columns or [one.name for one in table.columns]]
-        fields = [{"A_Star": {}}] if table.is_flexible and not columns else fields
-        source = statement.inner(query_of([{"ColumnRef": {"fields": [field]}} for field in fields], node["relation"]))
-    count = sql.stream(source, lambda rows: export(rows, file, form) if isinstance(file, str)
-                       else write(rows, file, form), parameters)
-    return Result(tag="COPY", row_count=count)
+        return None, columns
+    table = table_of(sql.names(), node["relation"])
+    for column in columns:
+        if table.column(column) is None and not table.is_flexible:
+            raise UndefinedColumn(f'column "{column}" of relation "{table.name}" does not exist', column=column)
+    return table, columns
+
+
+def _stored_names(table: Table) -> list[str]:
+    return [column.name for column in table.columns if column.generated is None]
+
+
+def _source(statement: Statement, table: Table | None, columns: list[str], form: FileFormat) -> Statement:
+    """The query of COPY TO. PostgreSQL's formats go by position and have no generated columns, as in COPY FROM."""
+    _, node = part(statement.node)
+    if table is None:
+        return statement.inner(node["query"])
+    names = _stored_names(table) if form.kind in ("text", "csv", "binary") else [one.name for one in table.columns]
+    fields: list[Node] = [{"A_Star": {}}] if table.is_flexible and not columns else [
+        {"String": {"sval": name}} for name in columns or names]
+    return statement.inner(query_of([{"ColumnRef": {"fields": [field]}} for field in fields], node["relation"]))
 
 
 def _file(statement: Statement, name: str | None, parameters: Parameters) -> tuple[str | IO[bytes], Parameters]:
@@ -140,12 +192,16 @@ def _form_of(nodes: list[Node]) -> Form | None:
                 None if skip is None else int(skip), options.get("decimal"), options.get("dates"), options.get("sheet"))
 
 
-def _load(sql: BaseSqlSession, table: Table, columns: list[str], path: str, form: FileFormat, detected: Form | None
+def _load(sql: BaseSqlSession, statement: Statement, table: Table, columns: list[str], path: str, form: FileFormat
           ) -> Result:
+    _, node = part(statement.node)
+    detected = _form_of(node.get("options", []))
     if table.is_flexible and form.kind == "jsonl":
         from phantomdb.core.query.transfer.source import Form
         detected = Form("jsonl")
     if detected is not None:
+        if "whereClause" in node:
+            raise FeatureNotSupported("COPY ... WHERE into a collection, or with a format that is detected")
         from phantomdb.core.query.transfer.importing import Import, Importer, Quiet
         from phantomdb.core.query.transfer.names import Name
         schema = sql.session.catalog.schema_by_id(table.schema)
@@ -153,15 +209,39 @@ def _load(sql: BaseSqlSession, table: Table, columns: list[str], path: str, form
         done = Importer(sql, job, Quiet).run()
         sql.notices += done.notes
         return Result(tag="COPY", row_count=done.rows)
-    wanted = tuple(columns or [column.name for column in table.columns if column.generated is None])
+    wanted = tuple(columns or _stored_names(table))
     if unknown := {*form.force_null, *form.force_not_null} - {"*", *wanted}:
         raise UndefinedColumn(f'column "{min(unknown)}" of FORCE_NULL or FORCE_NOT_NULL is not referenced by COPY')
     with nesting_checked():
-        names, batches = batches_of(path, form, wanted, bool(columns))
-        return Result(tag="COPY", row_count=load_batches(sql.session, table, names, batches))
+        if form.kind == "binary":
+            from phantomdb.core.query.transfer import binary_files
+            names: Sequence[str] = wanted
+            batches = binary_files.batches(path, names, _types(table, names), form.encoding)
+        else:
+            names, batches = batches_of(path, form, wanted, bool(columns))
+        return Result(tag="COPY", row_count=load_batches(sql.session, table, names,
+                                                         _filtered(sql, statement, table, names, batches)))
 
 
-def _format(nodes: list[Node], is_read: bool) -> FileFormat:
+def _types(table: Table, names: Sequence[str]) -> list[Type]:
+    """FeatureNotSupported: one is a field of a collection."""
+    columns = [table.column(name) or table.column(name.lower()) for name in names]
+    if table.is_flexible or None in columns:
+        raise FeatureNotSupported(f'this COPY needs declared columns of "{table.name}"')
+    return [column.type for column in columns if column is not None]
+
+
+def _filtered(sql: BaseSqlSession, statement: Statement, table: Table, names: Sequence[str], batches: Iterator[Batch]
+              ) -> Iterator[Batch]:
+    """The rows for which the statement's WHERE holds. It may name the columns that the file has."""
+    condition = part(statement.node)[1].get("whereClause")
+    if condition is None:
+        return batches
+    from phantomdb.frontends.sql.copy_conditions import kept_rows
+    return kept_rows(sql, statement, condition, table, dict(zip(names, _types(table, names), strict=True)), batches)
+
+
+def _format(nodes: list[Node], is_read: bool, encoding: str) -> FileFormat:
     for node in nodes:
         if (name := node["DefElem"]["defname"]) in _UNSUPPORTED:
             raise FeatureNotSupported(f"COPY with {name.upper()}", position=location_of(node))
@@ -170,11 +250,10 @@ def _format(nodes: list[Node], is_read: bool) -> FileFormat:
     if len(options) + len(forced) < len(nodes):
         raise SyntaxFailure("conflicting or redundant options", position=location_of(nodes))
     kind = _KINDS.get(options.get("format", "text").lower())
-    if options.get("format") == "binary":
-        raise FeatureNotSupported("COPY with the format binary", position=location_of(nodes))
+    is_true(options.pop("freeze", "off"), "FREEZE")          # no effect: rows need no freezing here
     if kind is None:
         raise InvalidParameterValue(f'COPY format "{options["format"]}" not recognized', position=location_of(nodes))
-    if kind in ("jsonl", "parquet", "arrow") and (others := options.keys() - {"format"}):
+    if kind in ("jsonl", "parquet", "arrow", "binary") and (others := options.keys() - {"format"}):
         raise InvalidParameterValue(f"COPY {min(others).upper()} goes with the formats text and csv")
     is_csv = kind == "csv"
     if not is_csv and options.keys() & {"quote", "escape"}:
@@ -198,7 +277,7 @@ def _format(nodes: list[Node], is_read: bool) -> FileFormat:
         raise InvalidParameterValue("COPY null representation cannot hold the delimiter or a line break")
     header = options.get("header", "off")
     matches = header.lower() == "match"
-    encoding = encoding_named(options["encoding"]) if "encoding" in options else "utf-8"
+    encoding = encoding_named(options["encoding"]) if "encoding" in options else encoding
     return FileFormat(kind, form.delimiter, form.null, form.quote, matches or is_true(header, "HEADER"), matches,
                       encoding, escape != form.quote, escape, force_quote=forced.get("force_quote", ()),
                       force_null=forced.get("force_null", ()), force_not_null=forced.get("force_not_null", ()))

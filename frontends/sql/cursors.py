@@ -19,6 +19,7 @@ from phantomdb.core.query.result import Result, Row, RowStream, result_of
 from phantomdb.core.query.vector.arrow_values import encoder, item_decoder
 from phantomdb.core.query.vector.values import is_document
 from phantomdb.core.query.workspace import TemporaryRows, Workspace
+from phantomdb.core.values import Type
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.parse import Node, Statement, location_of, part
@@ -34,6 +35,7 @@ class Cursor:
                  table: str = "") -> None:
         """`table`: the table whose rows the query gives, with their keys as the last column; "": another query."""
         self.table = table
+        self.is_binary = False                               # whether a simple query of the protocol gets binary values
         self.names, self.types, self.count = stream.names, stream.types, 0
         self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
         self._file, self._portions = TemporaryRows(workspace), list[tuple[int, int]]()
@@ -43,6 +45,16 @@ class Cursor:
         while rows := stream.fetchmany(PORTION_ROWS):
             self._portions.append(self._file.write(document.encode(encode(row)) for row in rows))
             self.count += len(rows)
+
+    @property
+    def columns(self) -> tuple[tuple[str, ...], tuple[Type, ...]]:
+        """(names, types) of the rows that fetch() gives."""
+        return (self.names[:-1], self.types[:-1]) if self.table else (self.names, self.types)
+
+    def fetch(self, numbers: range) -> list[Row]:
+        """The rows that move() has named."""
+        rows = [self._row(number - 1) for number in numbers]
+        return [row[:-1] for row in rows] if self.table else rows
 
     def outlives(self, is_committed: bool) -> bool:
         """Whether the cursor stays open after the end of a transaction."""
@@ -66,9 +78,6 @@ class Cursor:
             raise CursorNotScrollable("cursor can only scan forward; declare it with SCROLL")
         self._at = target
         return numbers
-
-    def rows(self, numbers: range) -> list[Row]:
-        return [self._row(number - 1) for number in numbers]
 
     def row_key(self) -> bytes | None:
         """The key of the current row; None: the cursor is not on a row."""
@@ -100,21 +109,28 @@ def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Param
 
 def _declare(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     """DECLARE name CURSOR FOR query. DuplicateCursor, NoActiveTransaction, and errors of the query."""
-    session, name, options = sql.session, node["portalname"], node["options"]
-    if options & _BINARY:
-        raise FeatureNotSupported("BINARY cursors", position=location_of(node["query"]))
+    if node["options"] & _BINARY and not sql.configuration.converts_text:
+        raise FeatureNotSupported("BINARY cursors outside PostgreSQL's protocol", position=location_of(node["query"]))
+    declare(sql, node["portalname"], statement.inner(node["query"]), parameters, node["options"])
+    return Result(tag="DECLARE CURSOR")
+
+
+def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parameters, options: int = 0) -> Cursor:
+    """Opens a cursor. DuplicateCursor, NoActiveTransaction, and errors of the query."""
+    session = sql.session
     if name in session.cursors:
         raise DuplicateCursor(f'cursor "{name}" already exists')
     is_held = bool(options & _HOLD)
     if not is_held and not session.in_transaction:
         raise NoActiveTransaction("DECLARE CURSOR can only be used in transaction blocks, or WITH HOLD")
-    query, table = _with_keys(sql, statement.inner(node["query"]), parameters)
+    query, table = _with_keys(sql, query, parameters)
     cursor = sql.stream(query, lambda stream: Cursor(
         stream, session.engine.workspace, is_held=is_held, is_scrollable=not options & _NO_SCROLL, table=table),
         parameters)
+    cursor.is_binary = bool(options & _BINARY)
     if session.in_transaction or cursor.outlives(is_committed=True):
         session.cursors[name] = cursor
-    return Result(tag="DECLARE CURSOR")
+    return cursor
 
 
 # Clauses that make other rows of the table's rows.
@@ -169,9 +185,7 @@ def _fetch(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: 
     numbers = cursor.move(node["direction"], node.get("howMany", 0))
     if "ismove" in node:
         return Result(tag="MOVE", row_count=len(numbers))
-    if not cursor.table:
-        return result_of(cursor.names, cursor.types, cursor.rows(numbers), "FETCH")
-    return result_of(cursor.names[:-1], cursor.types[:-1], [row[:-1] for row in cursor.rows(numbers)], "FETCH")
+    return result_of(*cursor.columns, cursor.fetch(numbers), "FETCH")
 
 
 def _close(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:

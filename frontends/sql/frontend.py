@@ -66,6 +66,17 @@ class SqlSession(KnownTexts, BaseSqlSession):
             self._fast, self._scope = self._plans.fast(self.session), self.session.scope
         return self._fast.get(text) or self._fast.get((text, *map(type, parameters)))
 
+    def known_by_shape(self, text: str) -> tuple[FastStatement, tuple[int, ...]] | None:
+        """known() for a text without parameters, and which of its constants are the values of the fast statement."""
+        if (fast := self.known(text, ())) is not None:
+            return fast, ()
+        shape, constants, rows = _lifted(text) or ("", [], None)
+        template = self._plans.templates.get(shape) if constants and rows is None else None
+        if template is None or not template.free:
+            return None
+        fast = self.known(template.text(text, constants), [constants[index] for index in template.free])
+        return None if fast is None else (fast, template.free)
+
     def _execute_lifted(self, text: str) -> Result | None:
         """Runs a statement with constants in its text by the plan of the statements that differ only in their
         constants. None: there is no such plan yet, or there can be none."""

@@ -13,8 +13,18 @@ from phantomdb.core.values import BIGINT, INT, TYPES_BY_CLASS, Kind, Type, array
 Parameters = Sequence[Any] | Mapping[str, Any]
 
 
+class TypedValues(list[Any]):
+    """Parameters whose types are declared, not told by their classes. Each value has its type, or is None."""
+
+    def __init__(self, values: Sequence[Any], types: tuple[Type, ...]) -> None:
+        super().__init__(values)
+        self.types = types
+
+
 def passed_types(parameters: Parameters) -> tuple[tuple[Type, ...], tuple[str, ...]]:
     """(types, names); without names the parameters are positional."""
+    if isinstance(parameters, TypedValues):
+        return parameters.types, ()
     if isinstance(parameters, Mapping):
         return tuple([type_of_value(value) for value in parameters.values()]), tuple(parameters)
     return tuple([type_of_value(value) for value in parameters]), ()

@@ -4,7 +4,7 @@ from __future__ import annotations
 from typing import Any
 
 from phantomdb.core.query.builder import type_of_value
-from phantomdb.core.query.errors import DuplicateObject, SyntaxFailure, UndefinedStatement
+from phantomdb.core.query.errors import DuplicateStatement, SyntaxFailure, UndefinedStatement
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.values.casts import caster
 from phantomdb.frontends.sql.base_session import BaseSqlSession, PreparedStatement
@@ -16,7 +16,7 @@ from phantomdb.frontends.sql.parse import Node, Statement, query_of
 def run_prepare(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:
     name = node["name"]
     if name in sql.prepared:
-        raise DuplicateObject(f'prepared statement "{name}" already exists')
+        raise DuplicateStatement(f'prepared statement "{name}" already exists')
     types = tuple([type_of(item["TypeName"], sql.names()) for item in node.get("argtypes", ())])
     sql.prepared[name] = PreparedStatement(statement.inner(node["query"]), types)
     return Result(tag="PREPARE")

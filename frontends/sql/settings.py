@@ -127,10 +127,9 @@ def _no_role(text: str) -> str:
     return "none"
 
 
-def _utf8(text: str) -> str:
-    if text.strip().lower().replace("-", "") not in ("utf8", "unicode"):
-        raise FeatureNotSupported(f'client_encoding "{text}": it is always UTF8')
-    return "UTF8"
+def _encoding(text: str) -> str:
+    from phantomdb.frontends.sql.encodings import encoding_name
+    return encoding_name(text)
 
 
 def _date_style(text: str) -> str:
@@ -208,9 +207,10 @@ SETTINGS: dict[str, Setting] = {
     "application_name": Setting("", _anything, "name of the program"),
     "bytea_output": _only("bytea_output", "hex", "how bytea is shown"),
     "check_function_bodies": _switch("check_function_bodies", "on", "off: what a function names may come later"),
-    "client_encoding": Setting("UTF8", _utf8, "encoding of text"),
+    "client_encoding": Setting("UTF8", _encoding, "encoding of text in PostgreSQL's protocol"),
     "client_min_messages": Setting("notice", partial(_one_of, "client_min_messages", (
-        "debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error")), "no effect"),
+        "debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error")),
+        "least level of notices that PostgreSQL's protocol sends"),
     "datestyle": Setting("ISO, MDY", _date_style, "how dates are shown"),
     "default_table_access_method": _only("default_table_access_method", "heap",
                                          "no effect: there is one kind of table"),
@@ -220,9 +220,11 @@ SETTINGS: dict[str, Setting] = {
     "default_transaction_read_only": _switch("default_transaction_read_only", "off", "whether transactions only read"),
     "extra_float_digits": Setting("1", partial(_whole, "extra_float_digits", -15, 3), "no effect: floats are exact"),
     "idle_in_transaction_session_timeout": Setting("0", _time_shown, "no effect"),
+    "in_hot_standby": _fixed("off", "a node that takes a session takes its writes, too"),
     "integer_datetimes": _fixed("on", "moments are whole microseconds"),
     "intervalstyle": _only("intervalstyle", "postgres", "how intervals are shown"),
     "is_superuser": _fixed("on", "whether the user may do everything"),
+    "jit": _switch("jit", "off", "no effect"),
     "lc_messages": _only("lc_messages", "C", "language of messages"),
     "lock_timeout": Setting("0", _time_shown, "time FOR UPDATE and LOCK TABLE wait, in ms; 0 is ten seconds",
                             _lock_timeout),
@@ -282,7 +284,12 @@ def set_value(session: Session, name: str, value: str | None, *, is_local: bool 
     if name in ("transaction_isolation", "transaction_read_only"):
         _set_transaction(session, name, setting, value)
         return
+    configuration = session.configuration if isinstance(session.configuration, SessionConfiguration) else None
+    if value is None and configuration is not None:
+        value = configuration.defaults.get(name)
     shown = setting.default if value is None else setting.check(value)
+    if name == "client_encoding" and shown != "UTF8" and not (configuration and configuration.converts_text):
+        raise FeatureNotSupported(f'client_encoding "{value}": outside PostgreSQL\'s protocol it is always UTF8')
 
     def change() -> None:
         if value is None:
@@ -350,6 +357,8 @@ class SessionConfiguration:
         self._session = session
         self.text = ""
         self.chance: Random | None = None
+        self.defaults: dict[str, str] = {}                   # what a client has set when it connected
+        self.converts_text = False                           # whether its protocol heeds client_encoding
 
     def show(self, name: str) -> str | None:
         try:

@@ -251,6 +251,9 @@ def serve(
     node_port: Annotated[int | None, typer.Option(
         metavar="PORT", help="Serve phantomdb.connect(), too; usually on 8643.", min=0, max=65535,
         show_default=False)] = None,
+    postgres_port: Annotated[int | None, typer.Option(
+        metavar="PORT", help="A port for PostgreSQL's clients alone; the node port answers them, too.", min=0,
+        max=65535, show_default=False)] = None,
     peer_port: Annotated[int | None, typer.Option(
         metavar="PORT", help="For the other nodes of its cluster; default: the one after --node-port.", min=1,
         max=65535, show_default=False, hidden=True)] = None,
@@ -265,7 +268,7 @@ def serve(
     from phantomdb.server.ending import leave_if_told
     from phantomdb.server.run import serve as run
 
-    protocols: dict[str, int | None] = {}
+    protocols: dict[str, int | None] = {} if postgres_port is None else {"postgres": postgres_port}
     for text in listen or ():
         name, _, number = text.partition("=")
         if number and not (number.isdigit() and int(number) < 1 << 16):

@@ -27,6 +27,7 @@ import msgspec
 
 from phantomdb.core.errors import CorruptionError, InvalidArgument, StorageError
 from phantomdb.core.roles import Role
+from phantomdb.server.scram import verifier_of
 
 FILE_NAME = "keys.json"
 _NAME = re.compile(r"[\w.@-]{1,63}", re.ASCII)
@@ -47,6 +48,7 @@ class Key(msgspec.Struct, frozen=True):
     salt: bytes
     hash: bytes
     created: datetime
+    scram: bytes = b""                   # its verifier (scram.py); keys of 799e944 and earlier have none
 
 
 def read(file: Path) -> list[Key]:
@@ -71,11 +73,12 @@ def add(directory: Path, name: str, role: Role) -> str:
     if not _NAME.fullmatch(name):
         raise InvalidArgument("a name may have up to 63 letters, digits and . _ @ -")
     number, secret, salt = secrets.token_hex(4), secrets.token_urlsafe(32), secrets.token_bytes(16)
+    text = f"phantom_{number}_{secret}"
     with _changing(directory) as keys:
         if any(key.name == name for key in keys):
             raise InvalidArgument(f'there is a key "{name}"; remove it first, or choose another name')
-        keys.append(Key(number, name, _ROLES[role], salt, _hash(secret, salt), datetime.now(UTC)))
-    return f"phantom_{number}_{secret}"
+        keys.append(Key(number, name, _ROLES[role], salt, _hash(secret, salt), datetime.now(UTC), verifier_of(text)))
+    return text
 
 
 def remove(directory: Path, name: str) -> None:
@@ -193,6 +196,10 @@ class KeyRing:
         """Whether the key still exists."""
         self._refresh()
         return self._keys.get(key.id) == key
+
+    def all(self) -> list[Key]:
+        self._refresh()
+        return list(self._keys.values())
 
     def _named(self, text: str) -> Key | None:
         self._refresh()

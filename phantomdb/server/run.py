@@ -23,7 +23,7 @@ from phantomdb.server.ending import GRACE_S, Ending, Server
 from phantomdb.server.listening import listen, reserve, take_all_files
 from phantomdb.server.options import ServerOptions
 from phantomdb.server.parts import application
-from phantomdb.server.wires import wire_frontend
+from phantomdb.server.wires import scheme_of, wire_frontend
 
 # With a thousand clients a full garbage collection stops everything for 0.1 s and finds next to nothing. Python's own
 # thresholds cause 7 of them while the clients connect, these cause 1 (docs/benchmarks.md, Subscriptions).
@@ -57,7 +57,7 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
                   for name, chosen in (protocols or {}).items()}
         node_listener = None if node_port is None else stack.enter_context(listen(host, node_port))
         url_host = f"[{host}]" if ":" in host else host
-        urls = {name: f"{name}{'' if tls is None else 's'}://{url_host}:{one.getsockname()[1]}"
+        urls = {name: f"{scheme_of(name, has_tls=tls is not None)}://{url_host}:{one.getsockname()[1]}"
                 for name, one in {"http": listener, **others}.items()}
         addresses, number = Addresses("", "", urls["http"]), 0
         if node_listener is not None:

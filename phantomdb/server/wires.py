@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
-from phantomdb.core.frontend_types import WireFrontend
+from phantomdb.core.frontend_types import HostedFrontend, WireFrontend
 from phantomdb.core.frontends import frontend
 from phantomdb.core.query.errors import FeatureNotSupported
 
@@ -16,12 +16,17 @@ if TYPE_CHECKING:
     from phantomdb.server.service import Service
 
 
-def wire_frontend(name: str) -> WireFrontend:
+def wire_frontend(name: str) -> WireFrontend | HostedFrontend:
     """Raises FeatureNotSupported if there is no such frontend, or it has no protocol."""
     wire = frontend(name)
-    if not isinstance(wire, WireFrontend):
+    if not isinstance(wire, WireFrontend | HostedFrontend):
         raise FeatureNotSupported(f'the frontend "{name}" has no protocol of its own')
     return wire
+
+
+def scheme_of(name: str, *, has_tls: bool) -> str:
+    """Of the URL of HTTP or of a frontend. A protocol that asks for TLS itself has only one."""
+    return f"{name}s" if has_tls and (name == "http" or isinstance(frontend(name), WireFrontend)) else name
 
 
 @asynccontextmanager

@@ -123,8 +123,26 @@ def _write_text(result: RowStream, file: IO[bytes], form: FileFormat, report: Re
     for rows in _batches(result, report):
         lines = [form.delimiter.join([form.null if value is None else write(value).translate(escapes)
                                       for value, write in zip(row, writers, strict=True)]) for row in rows]
-        file.write(encode("\n".join(lines) + "\n"))
+        _put_lines(file, lines, encode)
         count += len(rows)
+    return count
+
+
+def _put_lines(file: IO[bytes], lines: list[str], encode: Callable[[str], bytes]) -> None:
+    if hasattr(file, "write_rows"):                          # a protocol, which has a message for each
+        file.write_rows([encode(line + "\n") for line in lines])
+    else:
+        file.write(encode("\n".join(lines) + "\n"))
+
+
+def _write_binary(result: RowStream, file: IO[bytes], form: FileFormat, report: Report) -> int:
+    from phantomdb.core.query.transfer.binary_files import HEADER, TRAILER, row_writer
+    write, put = row_writer(result.types, form.encoding), getattr(file, "write_rows", file.writelines)
+    count, header = 0, HEADER                                # clients expect it together with the first row
+    for rows in _batches(result, report):
+        put([header + write(rows[0]), *map(write, rows[1:])])
+        count, header = count + len(rows), b""
+    put([header + TRAILER])
     return count
 
 
@@ -158,7 +176,7 @@ def _write_csv(result: RowStream, file: IO[bytes], form: FileFormat, report: Rep
         lines = [form.delimiter.join([form.null if value is None else field(write(value), is_forced)
                                       for value, write, is_forced in zip(row, writers, forced, strict=True)])
                  for row in rows]
-        file.write(encode("\n".join(lines) + "\n"))
+        _put_lines(file, lines, encode)
         count += len(rows)
     return count
 
@@ -218,4 +236,4 @@ def _write_excel(result: RowStream, file: IO[bytes], _form: FileFormat, report: 
 
 _WRITERS: dict[str, Callable[[RowStream, IO[bytes], FileFormat, Report], int]] = {
     "text": _write_text, "csv": _write_csv, "jsonl": _write_json_lines, "parquet": _write_parquet,
-    "arrow": _write_arrow, "arrow stream": _write_arrow_stream, "excel": _write_excel}
+    "arrow": _write_arrow, "arrow stream": _write_arrow_stream, "excel": _write_excel, "binary": _write_binary}

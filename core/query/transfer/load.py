@@ -28,7 +28,7 @@ from phantomdb.core.query.errors import (
 )
 from phantomdb.core.query.transfer.columnar_files import columns_of
 from phantomdb.core.query.transfer.runs import Pair, SortedRuns
-from phantomdb.core.query.transfer.values import Batch, column_type, values_of, values_or_errors
+from phantomdb.core.query.transfer.values import Batch, column_type, values_or_errors
 from phantomdb.core.stopping import check
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.constraints import Reference
@@ -181,8 +181,7 @@ def _insert(rows: RowTransaction, number: int, columns: Sequence[Column], batche
     count = 0
     try:
         for batch in batches:
-            lists = [values_of(data, column.type, batch.locate)
-                     for data, column in zip(batch.columns, columns, strict=True)]
+            lists = batch.values([column.type for column in columns])
             with _RowInErrors(batch) as at:
                 for at.row, row in enumerate(_whole_rows(writer.layout, columns, lists, batch.row_count)):
                     count += writer.insert(row) is not None
@@ -349,9 +348,9 @@ class _Ingest:
     def complete(self, batch: Batch) -> Iterable[Row]:
         """The rows with defaults and generated columns, after the per-row checks. The result can be iterated once."""
         layout, writer, count = self.layout, self.writer, batch.row_count
-        supplied: dict[int, list[Any]] = {
-            layout.positions[column.id]: values_of(data, column.type, batch.locate)
-            for data, column in zip(batch.columns, self.columns, strict=True)}
+        supplied: dict[int, list[Any]] = dict(zip(
+            [layout.positions[column.id] for column in self.columns],
+            batch.values([column.type for column in self.columns]), strict=True))
         generated = {position for position, _ in layout.generated}
         lists = []
         for position in range(len(self.table.columns)):

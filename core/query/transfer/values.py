@@ -48,13 +48,20 @@ class Batch:
     columns: Sequence[Any]
     row_count: int
     locate: Callable[[int], str]         # a row's location, for messages: "line 7"
+    is_converted: bool = False           # its columns are lists of values of the stored types
+
+    def values(self, types: Sequence[Type]) -> list[list[Any]]:
+        """Its columns as values of these types. Raises as values_of()."""
+        if self.is_converted:
+            return list(self.columns)
+        return [values_of(column, type_, self.locate) for column, type_ in zip(self.columns, types, strict=True)]
 
     def part(self, start: int, count: int) -> Batch:
         """At most `count` rows, from `start` on."""
         stop = min(start + count, self.row_count)
         columns = [column[start:stop] if isinstance(column, list) else column.slice(start, stop - start)
                    for column in self.columns]
-        return Batch(self.names, columns, stop - start, lambda row: self.locate(start + row))
+        return Batch(self.names, columns, stop - start, lambda row: self.locate(start + row), self.is_converted)
 
 
 def values_of(column: Any, target: Type, locate: Callable[[int], str]) -> list[Any]:

@@ -15,6 +15,7 @@ from phantomdb.protocol.errors import Overloaded, Unauthorized
 
 if TYPE_CHECKING:
     from phantomdb.server.keys import Key, KeyRing
+    from phantomdb.server.scram import Exchange
 
 CHECKS_MAX = 100                         # different secrets for one key's id that wait for their check
 NO_KEYS_LEFT = ("all keys of this server have been removed: add one by phantomdb keys add, or delete keys.json and "
@@ -98,6 +99,21 @@ class Authenticator:
                 attempts[text] -= 1
                 if not attempts[text]:
                     del attempts[text]
+
+    def offers_scram(self, user: str) -> bool:
+        """Whether whoever gives this name can log in by SCRAM: it names a key with a verifier, or all keys have one."""
+        with self._mutex:
+            keys = [] if self._keys is None else self._keys.all()
+        return all(key.scram for key in [key for key in keys if key.name == user] or keys)
+
+    def by_proof(self, exchange: Exchange) -> Caller:
+        """Raises Unauthorized."""
+        with self._mutex:
+            keys = [] if self._keys is None else self._keys.all()
+        for key in keys:
+            if key.scram and exchange.proves(key.scram):
+                return _caller(key)
+        raise Unauthorized(NO_KEYS_LEFT if self.has_no_keys_left else "the key is not valid, or was removed")
 
     def _find(self, text: str) -> Caller | Key:
         """The caller, or the key that `text` must be checked against. Raises Unauthorized."""

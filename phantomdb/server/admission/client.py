@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.admission.limits import Limits
     from phantomdb.server.admission.quotas import Place
+    from phantomdb.server.scram import Exchange
 
 T = TypeVar("T")
 OK = "ok"                                # the status of a request without an error
@@ -83,11 +84,14 @@ class Client:
             return LOCAL
         return self._admission.keys.local_or_by_key(key or "", is_far=self.origin.is_far)
 
-    def log_in(self, key: str | None, *, is_key_meant: bool = False) -> Caller:
+    def log_in(self, key: str | Exchange | None, *, is_key_meant: bool = False) -> Caller:
         """Raises Unauthorized, and Overloaded if there are too many connections. A server without keys ignores the key,
         unless `is_key_meant`. A request that began before the login waits for its turn here."""
         try:
-            caller = self._admission.keys.by_key(key or "") if is_key_meant else self.identify(key)
+            if key is None or isinstance(key, str):
+                caller = self._admission.keys.by_key(key or "") if is_key_meant else self.identify(key)
+            else:
+                caller = self._admission.keys.by_proof(key)
             self._enter(caller)
         except Exception as error:
             self._log(logging.INFO, "login", status=described(error)["code"])

@@ -9,6 +9,7 @@
     peer.py    one connection: its session, its transaction, its requests
     unreadable.py  its messages that are damaged or too large
     wire_peer.py  a connection that speaks MongoDB's protocol instead (wire_node.py), or a plug-in's (plugins.py)
+    hosting.py the server as such a plug-in sees it
     shared.py  the process that serves a folder to the programs of one machine
 
 This package imports no web server.

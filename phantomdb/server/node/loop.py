@@ -4,7 +4,7 @@
                                 '-> any other: a thread of the pool, which answers and takes the connection's next call
 
 A connection runs one call at a time; later calls wait in order, except for "cancel". A connection's first bytes tell
-which protocol it speaks: ours or MongoDB's. The protocol of a plug-in has a port of its own.
+which protocol it speaks: ours, PostgreSQL's or MongoDB's. The protocol of a plug-in has a port of its own.
 """
 from __future__ import annotations
 
@@ -21,6 +21,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.storage.files import forbid_disk_reads
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.frontend_types import FIRST_BYTES, HostedFrontend
+from phantomdb.core.frontends import frontend
 from phantomdb.protocol.frames import is_greeting
 from phantomdb.protocol.sockets import ask_whether_alive
 from phantomdb.server.admission.admission import Admission
@@ -46,6 +48,8 @@ SENT_BYTES = 1 << 20                     # the send buffer, as far as the system
 FIRST_CLIENT_S = 10.0                    # for the program that started the server to connect
 REST_S = 0.5                             # between attempts to accept when file descriptors have run out
 _EXHAUSTED = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
+HOSTED = ("postgres",)                   # the frontends that the node port answers
+GREETINGS_MAX = 3                        # of a connection before its conversation
 log = logging.getLogger("phantomdb.server")
 _TLS_HELLO = b"\x16\x03"
 _FAR = ("MongoDB's protocol needs TLS for other machines: phantomdb serve --certificate, and tls=true in the "
@@ -60,8 +64,8 @@ class NodeServer(ServerState):
 
     def __init__(self, database: Database, listeners: Sequence[socket.socket], keys: KeyRing | None = None,
                  secret: bytes | None = None, home: Home | None = None, tls: ssl.SSLContext | None = None, *,
-                 admission: Admission | None = None, plugins: Mapping[socket.socket, WireFrontend] | None = None
-                 ) -> None:
+                 admission: Admission | None = None,
+                 plugins: Mapping[socket.socket, WireFrontend | HostedFrontend] | None = None) -> None:
         super().__init__(database, admission or Admission(keys=keys), secret, home, has_quick_path=bool(listeners))
         self._tls, self._plugins, self._owns_admission = tls, dict(plugins or {}), admission is None
         self._listeners = {listener.fileno(): listener for listener in (*listeners, *self._plugins)}
@@ -154,7 +158,7 @@ class NodeServer(ServerState):
 
     def count(self) -> None:
         for peer in list(self._peers.values()):
-            if isinstance(peer, Peer):
+            if not isinstance(peer, _Newcomer):
                 peer.count_quick_calls()
 
     def stop(self) -> None:
@@ -197,6 +201,8 @@ class NodeServer(ServerState):
             origin = _origin(connection, address)
             connection.setblocking(False)
             plugin = self._plugins.get(listener)
+            hosted = plugin if isinstance(plugin, HostedFrontend) else None
+            plugin = None if hosted else plugin
             if plugin is not None and self._tls is not None:
                 from phantomdb.server.node.encrypted import encrypted
                 connection = encrypted(connection, self._tls)
@@ -204,8 +210,8 @@ class NodeServer(ServerState):
         except OSError:                                      # the client has already left, or is another user
             connection.close()
             return
-        self._peers[connection.fileno()] = _Newcomer(connection, origin) if plugin is None else WirePeer(
-            self, connection, origin, plugin)
+        self._peers[connection.fileno()] = WirePeer(self, connection, origin, plugin) if plugin else _Newcomer(
+            connection, origin, hosted)
         self.expect_hello(connection)
         if plugin is not None:                               # its clients may connect long before they say anything
             self.tolerate(connection)
@@ -235,22 +241,44 @@ class NodeServer(ServerState):
     def _meet(self, newcomer: _Newcomer) -> bool:
         """Read a connection's first bytes; returns as read() does."""
         number = newcomer.connection.fileno()
-        if self._tls is not None and not newcomer.is_encrypted and (
-                newcomer.connection.recv(2, socket.MSG_PEEK) == _TLS_HELLO):
-            from phantomdb.server.node.encrypted import encrypted
-            self.admit(newcomer.connection)                  # the encrypted one takes its place
-            newcomer = newcomer._replace(connection=encrypted(newcomer.connection, self._tls), is_encrypted=True)
-            self._peers[number] = newcomer
-            self.expect_hello(newcomer.connection)
-        if data := newcomer.connection.recv(RECEIVED_BYTES):
-            peer = self._peers[number] = self._peer_for(newcomer, data)
+        offers_tls = self._tls is not None and not newcomer.is_encrypted
+        if offers_tls and not newcomer.first and newcomer.connection.recv(2, socket.MSG_PEEK) == _TLS_HELLO:
+            newcomer = self._encrypt(newcomer)
+        if not (data := newcomer.connection.recv(RECEIVED_BYTES)):
+            return False
+        data = newcomer.first + data
+        hosted = newcomer.hosted
+        if hosted is None and not is_greeting(data):
+            hosted = next((one for one in map(frontend, HOSTED) if one.recognizes(data)), None)
+        if hosted is not None and len(data) < FIRST_BYTES:
+            self._peers[number] = newcomer._replace(first=data)
+        elif hosted is not None and newcomer.greetings < GREETINGS_MAX and (
+                greeting := hosted.greet(data, offers_tls=self._tls is not None and not newcomer.is_encrypted)):
+            newcomer.connection.send(greeting.answer)
+            self._peers[number] = newcomer = newcomer._replace(
+                hosted=hosted, first=b"", greetings=newcomer.greetings + 1)
+            if greeting.starts_tls:
+                self._encrypt(newcomer)
+        else:
+            peer = self._peers[number] = self._peer_for(newcomer, hosted, data)
             self._has_served = True
             peer.receive(data)
-        return bool(data)
+        return True
 
-    def _peer_for(self, newcomer: _Newcomer, data: bytes) -> Peer | WirePeer:
+    def _encrypt(self, newcomer: _Newcomer) -> _Newcomer:
+        from phantomdb.server.node.encrypted import encrypted
+        assert self._tls is not None
+        self.admit(newcomer.connection)                      # the encrypted one takes its place
+        newcomer = newcomer._replace(connection=encrypted(newcomer.connection, self._tls), is_encrypted=True)
+        self._peers[newcomer.connection.fileno()] = newcomer
+        self.expect_hello(newcomer.connection)
+        return newcomer
+
+    def _peer_for(self, newcomer: _Newcomer, hosted: HostedFrontend | None, data: bytes) -> Peer | WirePeer:
         """The peer for the protocol that these first bytes belong to."""
-        connection, origin, is_encrypted = newcomer
+        connection, origin, is_encrypted = newcomer.connection, newcomer.origin, newcomer.is_encrypted
+        if hosted is not None:
+            return WirePeer(self, connection, origin, hosted)
         if is_greeting(data) and not is_encrypted:
             return Peer(self, connection, origin)
         if origin.is_far and not is_encrypted:               # before it sends its key
@@ -272,11 +300,14 @@ class NodeServer(ServerState):
 
 
 class _Newcomer(NamedTuple):
-    """A connection that has not said anything yet."""
+    """A connection whose conversation has not begun yet."""
 
     connection: socket.socket
     origin: Origin
+    hosted: HostedFrontend | None = None                     # its protocol, if that is known
     is_encrypted: bool = False                               # by TLS
+    first: bytes = b""                                       # too few to tell
+    greetings: int = 0
 
     def leave(self) -> None:
         self.connection.close()

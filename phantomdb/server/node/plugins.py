@@ -1,4 +1,4 @@
-"""The protocol of a plug-in (docs/frontends.md), which only turns bytes into bytes. This adds the admission to it."""
+"""The protocol of a plug-in (docs/frontends.md), with the admission added to it."""
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -10,10 +10,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from phantomdb.core.errors import PhantomError
-    from phantomdb.core.frontend_types import Connection, WireFrontend
+    from phantomdb.core.frontend_types import Connection, HostedFrontend, WireFrontend
     from phantomdb.core.query.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.client import Client
+    from phantomdb.server.node.hosting import NodeHost
     from phantomdb.server.node.server_state import ServerState
 
 
@@ -87,3 +88,36 @@ class PluginConversation:
         for session in self._sessions:
             session.close()
         self._client.set_in_transaction(False)
+
+
+class HostedConversation:
+    """A Conversation of wire_peer.py for a plug-in that knows its messages, and runs its requests through a Host."""
+
+    def __init__(self, host: NodeHost, plugin: HostedFrontend) -> None:
+        self._host, self._own = host, plugin.converse(host)
+        self.refusal, self.interrupt = self._own.refusal, host.interrupt
+        self.is_open = True
+
+    @property
+    def has_more(self) -> bool:
+        return self._own.has_more or (self.is_open and self._host.ending is not None)
+
+    @property
+    def pending_bytes(self) -> int:
+        return self._own.pending_bytes
+
+    def receive(self, data: bytes) -> bytes:
+        host, own = self._host, self._own
+        answer = own.receive(data) if host.ending is None else b""
+        host.settle()
+        self.is_open = own.is_open and host.ending is None
+        return answer + own.refusal(host.ending) if own.is_open and host.ending is not None else answer
+
+    def answer_at_once(self, data: bytes) -> bytes | None:
+        return self._own.answer_at_once(data) if self._host.may_answer_at_once() else None
+
+    def close(self) -> None:
+        try:
+            self._own.close()
+        finally:
+            self._host.close()

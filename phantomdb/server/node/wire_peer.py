@@ -2,9 +2,13 @@
 from __future__ import annotations
 
 import logging
+import threading
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core.errors import LimitExceeded, PhantomError
+from phantomdb.core.frontend_types import HostedFrontend
+from phantomdb.core.query.errors import StatementCancelled
+from phantomdb.core.stopping import waiting
 from phantomdb.server.admission.client import Client
 from phantomdb.server.node.sending import RECEIVED_BYTES, STRANGER_BYTES_MAX, UNREAD_BYTES, Sender
 
@@ -12,10 +16,13 @@ if TYPE_CHECKING:
     import socket
 
     from phantomdb.core.frontend_types import WireFrontend
+    from phantomdb.core.query.cancellation import Cancellation
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.server_state import ServerState
 
 WAITING_BYTES = 1 << 20                  # buffered from a client while its request runs
+STREAMED_BYTES = 1 << 20                 # of a long answer that may be unread before its next part is made
+LOOK_S = 0.1                             # between two looks whether a request that waits so has been cancelled
 log = logging.getLogger("phantomdb.server")
 
 
@@ -51,15 +58,18 @@ class WirePeer(Sender):
     """`plugin` None: it speaks MongoDB's protocol. Methods are for the loop's thread unless they say otherwise."""
 
     def __init__(self, server: ServerState, connection: socket.socket, origin: Origin,
-                 plugin: WireFrontend | None = None) -> None:
+                 plugin: WireFrontend | HostedFrontend | None = None) -> None:
         super().__init__(server, connection)
         admission, self._plugin = server.admission, plugin
-        limits, name = (admission.programs, "mongodb") if plugin is None else (admission.plugins, plugin.name)
-        self.client = Client(admission, limits, name, origin, self.hang_up)
+        self._is_hosted = hasattr(plugin, "converse")
+        limits = admission.programs if plugin is None or self._is_hosted else admission.plugins
+        self.client = Client(admission, limits, "mongodb" if plugin is None else plugin.name, origin, self.hang_up)
+        self._quick_count = self._counted = 0                # answers without a thread, and how many the counters have
         self._conversation: Conversation | None = None       # created with the first bytes
         self._is_admitted = False
         # The mutex guards what is below, too.
         self._received = bytearray()
+        self._was_read = threading.Condition(self._mutex)
         self._is_busy = False
         self._is_stalled = False                             # waiting for the client to read its answers
         self._is_ending = False                              # the last answer is on its way, and input is dropped
@@ -79,7 +89,7 @@ class WirePeer(Sender):
             if not data:
                 # A plug-in's client may close its output and then read, as netcat does. If it is gone altogether, the
                 # loop calls again in spite of the pause.
-                awaits_answer = self._plugin is not None and not self.is_paused and (
+                awaits_answer = self._plugin is not None and not self._is_hosted and not self.is_paused and (
                     self.is_answering or self.has_unsent)
                 if awaits_answer:
                     self._set_paused(True)
@@ -88,13 +98,14 @@ class WirePeer(Sender):
             answer = None if conversation is None else conversation.answer_at_once(data)
             if answer is not None:
                 self._put(answer)
+                self._quick_count += self._is_hosted
         if answer is None:
             self.receive(data)
         return True
 
     def receive(self, data: bytes) -> None:
         with self._mutex:
-            if self._is_ending:
+            if self._is_ending or self._is_gone:
                 return
             self._received += data
             if self._is_busy:
@@ -104,9 +115,21 @@ class WirePeer(Sender):
             self._is_busy = True
         self._server.submit(self._work)
 
+    def wake(self) -> None:
+        """Lets the conversation send what it has. Any thread may call this."""
+        self.receive(b"")
+
+    def count_quick_calls(self) -> None:
+        """Any thread may call this."""
+        with self._mutex:
+            count, self._counted = self._quick_count - self._counted, self._quick_count
+        if count:
+            self.client.note_quick(count)
+
     def flush(self) -> None:
         super().flush()
         with self._mutex:
+            self._was_read.notify()
             goes_on = self._is_stalled and len(self._unsent) <= UNREAD_BYTES // 2
             self._is_stalled = self._is_stalled and not goes_on
             if self._is_ending and not self._unsent:
@@ -128,6 +151,7 @@ class WirePeer(Sender):
         if is_running and self._conversation is not None:
             self._conversation.interrupt()
         self.connection.close()
+        self.count_quick_calls()
         self.client.close()
         if not is_running:
             self._server.submit(self._close)
@@ -153,14 +177,33 @@ class WirePeer(Sender):
             self._finish(self._conversation.refusal(error) if self._conversation is not None and isinstance(
                 error, LimitExceeded) else b"")
 
+    def send_when_read(self, data: bytes, running: Cancellation | None) -> None:
+        """Sends a part of an answer, and waits until the client has read most of it. Raises StatementCancelled."""
+        self.send_bytes(data)
+        while True:
+            if running is not None:
+                running.check()
+            if self._is_gone:
+                raise StatementCancelled("the client is gone")
+            if len(self._unsent) <= STREAMED_BYTES:
+                return
+            with waiting(), self._was_read:
+                self._was_read.wait_for(lambda: len(self._unsent) <= STREAMED_BYTES, LOOK_S)
+
     def _begin(self) -> Conversation:
         """Not in the loop's thread: PyMongo takes long to load, and a plug-in may log in at once."""
+        is_encrypted = hasattr(self.connection, "cipher")
+        if isinstance(self._plugin, HostedFrontend):
+            from phantomdb.server.node.hosting import NodeHost
+            from phantomdb.server.node.plugins import HostedConversation
+            return HostedConversation(NodeHost(self._server, self.client, self, is_encrypted=is_encrypted),
+                                      self._plugin)
         if self._plugin is not None:
             from phantomdb.server.node.plugins import PluginConversation
             return PluginConversation(self._server, self.client, self._plugin)
         from phantomdb.frontends.document.wire.connection import DocumentConnection
         from phantomdb.server.node.wire_node import WireNode
-        node = WireNode(self._server, self.client, is_encrypted=hasattr(self.connection, "cipher"))
+        node = WireNode(self._server, self.client, is_encrypted=is_encrypted)
         return DocumentConnection(node.log_in, node)
 
     def _limit(self) -> int | None:
@@ -174,7 +217,7 @@ class WirePeer(Sender):
         if self.client.caller is not None:
             self._is_admitted = True
             self._server.admit(self.connection)
-        elif answer:
+        elif answer and not self._is_hosted:
             self._server.tolerate(self.connection)
 
     def _next(self, conversation: Conversation, answer: bytes, limit: int | None) -> bytes | None:

@@ -1,0 +1,30 @@
+"""Values in the messages of PostgreSQL's protocol."""
+from collections.abc import Callable
+from typing import Any, TypeAlias
+
+# The code, the bytes of an integer, and the function for all that the code does not convert.
+_Converter: TypeAlias = tuple[int, int, Callable[[Any], Any]]
+
+CALL: int
+INTEGER: int
+BINARY_INTEGER: int
+UTF8: int
+BOOLEAN: int
+
+class _Converters:
+    def __init__(self, converters: list[_Converter]) -> None: ...
+
+class RowWriter(_Converters):
+    """Has a converter for each column."""
+
+    def write(self, out: bytearray, rows: list[tuple[Any, ...]]) -> None:
+        """Appends a DataRow for each row. After an error `out` has the rows before the one that failed."""
+
+class ValueReader(_Converters):
+    """Has a converter for each parameter."""
+
+    def read(self, raw: list[bytes | None]) -> list[Any]:
+        """The values of the parameters. Raises the errors of the functions."""
+
+def read_bind(body: bytes) -> tuple[bytes, bytes, bytes, list[bytes | None], bytes] | None:
+    """(portal, statement, formats of the parameters, their bytes, formats of the columns). None: it is malformed."""

@@ -1,0 +1,213 @@
+"""Values in the messages of PostgreSQL's protocol: the parameters of Bind, and the rows of DataRow.
+
+Each column or parameter has a code, the size of its integers, and a function (formats.py). The function converts
+whatever the code does not, and so raises all errors.
+"""
+from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_GET_SIZE, PyByteArray_Resize
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from cpython.long cimport PyLong_AsLongLongAndOverflow
+from cpython.unicode cimport PyUnicode_AsUTF8AndSize, PyUnicode_DecodeUTF8
+from libc.string cimport memchr, memcpy
+
+cdef enum:
+    BY_FUNCTION, AS_DIGITS, AS_BINARY, AS_UTF8, AS_LETTER
+
+cdef enum:
+    DIGITS_BYTES = 24
+    SAFE_DIGITS = 18                 # cannot overflow
+    ROW_BYTES_MAX = 0x7fffffff
+
+CALL, INTEGER, BINARY_INTEGER, UTF8, BOOLEAN = BY_FUNCTION, AS_DIGITS, AS_BINARY, AS_UTF8, AS_LETTER
+
+
+cdef char *grown(bytearray out, Py_ssize_t size) except NULL:
+    """Appends `size` bytes, and returns where they are until the next call."""
+    cdef Py_ssize_t before = PyByteArray_GET_SIZE(out)
+    PyByteArray_Resize(out, before + size)
+    return PyByteArray_AS_STRING(out) + before
+
+
+cdef void store(char *target, long long number, int size) noexcept:
+    cdef int i
+    for i in range(size):
+        target[i] = <char> (number >> 8 * (size - 1 - i))
+
+
+cdef long long load(const char *source, int size) noexcept:
+    """A signed big-endian number."""
+    cdef unsigned long long number = <long long> <signed char> source[0]
+    cdef int i
+    for i in range(1, size):
+        number = number << 8 | <unsigned char> source[i]
+    return <long long> number
+
+
+cdef int digits_of(long long number, char *end) noexcept:
+    """Writes a number in decimal so that it ends before `end`, and returns its length."""
+    cdef unsigned long long rest = -<unsigned long long> number if number < 0 else <unsigned long long> number
+    cdef char *at = end
+    while rest or at == end:
+        at -= 1
+        at[0] = c'0' + rest % 10
+        rest //= 10
+    if number < 0:
+        at -= 1
+        at[0] = c'-'
+    return end - at
+
+
+cdef inline bint fits(long long number, int size) noexcept:
+    return size == 8 or number >> 8 * size - 1 == 0 or number >> 8 * size - 1 == -1
+
+
+cdef inline int put_field(bytearray out, const char *data, Py_ssize_t size) except -1:
+    cdef char *at = grown(out, 4 + size)
+    store(at, size, 4)
+    memcpy(at + 4, data, size)
+    return 0
+
+
+cdef class _Converters:
+    def __init__(self, list converters not None):
+        self.codes = bytes([converter[0] for converter in converters])
+        self.sizes = bytes([converter[1] for converter in converters])
+        self.functions = tuple([converter[2] for converter in converters])
+
+
+cdef class RowWriter(_Converters):
+    cpdef write(self, bytearray out, list rows):
+        cdef Py_ssize_t start = PyByteArray_GET_SIZE(out), count = len(self.functions), column, size
+        cdef char *at
+        cdef tuple row
+        try:
+            for item in rows:
+                row = tuple(item)
+                if len(row) != count:
+                    raise ValueError(f"a row has {len(row)} values for {count} columns")
+                at = grown(out, 7)
+                at[0] = c'D'
+                store(at + 5, count, 2)
+                for column in range(count):
+                    self.put(out, column, row[column])
+                size = PyByteArray_GET_SIZE(out) - start - 1
+                if size > ROW_BYTES_MAX:
+                    raise OverflowError("a row is too large for a message")
+                store(PyByteArray_AS_STRING(out) + start + 1, size, 4)
+                start += size + 1
+        except BaseException:
+            PyByteArray_Resize(out, start)                   # no part of a message may stay
+            raise
+
+    cdef int put(self, bytearray out, Py_ssize_t column, object value) except -1:
+        cdef char code = PyBytes_AS_STRING(self.codes)[column]
+        cdef char digits[DIGITS_BYTES]
+        cdef int overflow = 0, width = PyBytes_AS_STRING(self.sizes)[column]
+        cdef Py_ssize_t size = 0
+        cdef const char *text
+        cdef long long number
+        cdef bytes data
+        if value is None:
+            store(grown(out, 4), -1, 4)
+            return 0
+        if code == AS_UTF8 and type(value) is str:
+            text = PyUnicode_AsUTF8AndSize(value, &size)
+            return put_field(out, text, size)
+        if code == AS_LETTER:
+            digits[0] = c't' if value else c'f'
+            return put_field(out, digits, 1)
+        if (code == AS_DIGITS or code == AS_BINARY) and type(value) is int:
+            number = PyLong_AsLongLongAndOverflow(value, &overflow)
+            if not overflow and code == AS_DIGITS:
+                size = digits_of(number, digits + <int> DIGITS_BYTES)
+                return put_field(out, digits + <int> DIGITS_BYTES - size, size)
+            if not overflow and fits(number, width):
+                store(digits, number, width)
+                return put_field(out, digits, width)
+        data = self.functions[column](value)
+        return put_field(out, data, len(data))
+
+
+cdef class ValueReader(_Converters):
+    cpdef list read(self, list raw):
+        cdef list values = []
+        cdef Py_ssize_t i
+        cdef bytes data
+        if len(raw) != len(self.functions):
+            raise ValueError(f"{len(raw)} values for {len(self.functions)} parameters")
+        for i in range(len(raw)):
+            data, value = raw[i], None
+            if data is not None:
+                value = simple_value(PyBytes_AS_STRING(self.codes)[i], PyBytes_AS_STRING(self.sizes)[i],
+                                     PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data))
+                if value is None:
+                    value = self.functions[i](data)
+            values.append(value)
+        return values
+
+
+cdef object simple_value(char code, int width, const char *data, Py_ssize_t size):
+    """None: the function must read it."""
+    cdef long long number = 0
+    cdef Py_ssize_t i, first
+    if code == AS_BINARY and size == width:
+        return load(data, width)
+    if code == AS_UTF8 and memchr(data, 0, size) == NULL:
+        try:
+            return PyUnicode_DecodeUTF8(data, size, NULL)
+        except UnicodeDecodeError:
+            return None
+    if code == AS_DIGITS and 0 < size <= SAFE_DIGITS:
+        first = size > 1 and data[0] == c'-'
+        for i in range(first, size):
+            if not c'0' <= data[i] <= c'9':
+                return None
+            number = 10 * number + (data[i] - c'0')
+        number = -number if first else number
+        return number if fits(number, width) else None
+    return None
+
+
+cdef bytes take_name(const char **at, const char *end):
+    cdef const char *start = at[0]
+    cdef const char *zero = <const char *> memchr(start, 0, end - start)
+    if zero == NULL:
+        return None
+    at[0] = zero + 1
+    return PyBytes_FromStringAndSize(start, zero - start)
+
+
+cdef bytes take_formats(const char **at, const char *end):
+    cdef Py_ssize_t size
+    if end - at[0] < 2:
+        return None
+    size = 2 * (load(at[0], 2) & 0xffff)
+    if end - at[0] - 2 < size:
+        return None
+    at[0] += 2 + size
+    return PyBytes_FromStringAndSize(at[0] - size, size)
+
+
+cdef tuple bind_fields(const char *at, const char *end):
+    cdef Py_ssize_t count, size
+    cdef list raw = []
+    if (portal := take_name(&at, end)) is None or (statement := take_name(&at, end)) is None or (
+            formats := take_formats(&at, end)) is None or end - at < 2:
+        return None
+    count = load(at, 2) & 0xffff
+    at += 2
+    for _ in range(count):
+        if end - at < 4:
+            return None
+        size = load(at, 4)
+        at += 4
+        if not -1 <= size <= end - at:
+            return None
+        raw.append(None if size < 0 else PyBytes_FromStringAndSize(at, size))
+        at += max(size, 0)
+    if (result_formats := take_formats(&at, end)) is None or at != end:
+        return None
+    return portal, statement, formats, raw, result_formats
+
+
+def read_bind(bytes body not None):
+    return bind_fields(PyBytes_AS_STRING(body), PyBytes_AS_STRING(body) + PyBytes_GET_SIZE(body))

@@ -1,0 +1,40 @@
+"""Known statements, from the client's bytes to those of the answer."""
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
+from typing import Any
+
+from phantomdb.core.query.result import Result
+from phantomdb.core.query.session import Session
+from phantomdb.frontends.postgres._ext.fields import RowWriter, ValueReader
+
+class Known:
+    """A Shortcut (its first three arguments) with what its answer needs. `writer` None: it gives no rows."""
+
+    source: object
+    """What it was learned from: a description, or the constants of a text."""
+    reader: ValueReader | None
+    def __init__(self, run: Callable[[Any, Sequence[Any]], Result | None], is_change: bool, places: tuple[int, ...],
+                 writer: RowWriter | None, head: bytes, tag: bytes, needs_context: bool, epoch: int) -> None: ...
+    @property
+    def epoch(self) -> int:
+        """It is valid while QuickQueries has the same."""
+
+class QuickQueries:
+    """`named` has instances of `prepared_class`, whose dict `known` is by the formats of Bind. `context` gives the
+    settings with which values are converted."""
+
+    is_ready: bool
+    """Whether the session waits for a new request, and has not failed."""
+    unnamed: Any
+    parsed: dict[bytes, Any]
+    texts: dict[str, Known]
+    shapes: dict[str, Known]
+    def __init__(self, session: Session, named: dict[str, Any], portals: dict[str, Any], prepared_class: type,
+                 lift: Callable[[str], object], context: Callable[[], AbstractContextManager[None]]) -> None: ...
+    @property
+    def epoch(self) -> int:
+        """Counts the calls of forget()."""
+    def forget(self) -> None:
+        """Forgets all that was learned: the same texts may mean something else now."""
+    def answer(self, data: bytes) -> bytes | None:
+        """The answer to these bytes. None: they need the general path, and nothing has happened."""

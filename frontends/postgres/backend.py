@@ -1,0 +1,402 @@
+"""A session's side of the protocol: simple and extended queries.
+
+    simple      Query -> for each statement: RowDescription, DataRow..., CommandComplete -> ReadyForQuery
+    extended    Parse, Bind, Describe, Execute, Close in any number, then Sync -> ReadyForQuery
+
+The statements of one Query, or up to one Sync, are a transaction. After an error the rest of the Query is dropped, and
+so are all messages up to the Sync.
+"""
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, nullcontext, suppress
+from functools import partial
+from typing import IO, TYPE_CHECKING, cast
+
+from phantomdb.core.errors import DatabaseClosed, NotLeader, PhantomError
+from phantomdb.core.query.errors import (
+    DuplicateCursor, DuplicateStatement, FeatureNotSupported, NotInThatState, SessionTerminated, StatementCancelled,
+    SyntaxFailure, TransactionAborted, UndefinedCursor, UndefinedStatement,
+)
+from phantomdb.frontends.postgres import copying
+from phantomdb.frontends.postgres._ext.fields import read_bind
+from phantomdb.frontends.postgres.formats import BINARY_FORMAT, TEXT_FORMAT, RowFormat
+from phantomdb.frontends.postgres.messages import (
+    BIND_COMPLETE, CLOSE_COMPLETE, COPY_DONE, EMPTY_QUERY, INT32, PARSE_COMPLETE, SUSPENDED, UINT16, UINT32, Fields,
+    ProtocolViolation, message,
+)
+from phantomdb.frontends.postgres.portals import Portal, Prepared, adopted, require_types
+from phantomdb.frontends.postgres.quick import Quick
+from phantomdb.frontends.postgres.reports import Reports
+from phantomdb.frontends.sql.statements import Statement, Statements
+
+if TYPE_CHECKING:
+    from phantomdb.core.frontend_types import Host
+    from phantomdb.core.query.result import Result, Row
+    from phantomdb.core.query.session import Session
+    from phantomdb.frontends.postgres.output import Output
+
+PORTION_ROWS = 500                       # converted at a time
+PARSED_MAX, PARSED_BYTES_MAX = 256, 20_000                   # unnamed statements that a session keeps, and of each
+_QUERY, _FUNCTION_CALL, _SYNC, _FLUSH, _COPY_DATA, _COPY_DONE, _COPY_FAIL = b"QFSHdcf"
+_READY = {status: message(b"Z", status) for status in (b"I", b"T", b"E")}
+_FATAL = (DatabaseClosed, NotLeader, SessionTerminated)
+_COUNTED = {"SELECT", "UPDATE", "DELETE", "MERGE", "COPY", "FETCH", "MOVE"}
+
+
+class Backend:
+    """`defaults`: the settings that the client has asked for. Raises their errors."""
+
+    def __init__(self, host: Host, output: Output, session: Session, defaults: dict[str, str]) -> None:
+        self._host, self._output, self._session = host, output, session
+        self._sql = Statements(session)
+        self._sql.start_with(defaults)
+        self._reports = Reports(self._sql, output)
+        self._portals: dict[str, Portal] = {}
+        self.quick = Quick(host, self._sql, self._portals)
+        self._text, self._script = "", deque[Statement]()    # of the Query that runs, and what is left of it
+        self._incoming: copying.Incoming | None = None
+        self._is_simple = self._is_skipping = self._is_last = False
+        self._is_idle = False                                # the last message has been ReadyForQuery
+        self._handlers: dict[int, Callable[[bytes], None]] = dict(zip(b"QPBDECSF", (
+            self._query, self._parse, self._bind, self._describe, self._execute, self._close, self._sync,
+            self._function_call), strict=True))
+        self._reports.settings()
+
+    def handle(self, letter: int, body: bytes, *, is_last: bool) -> None:
+        """`is_last`: it is an Execute, and Sync comes next. Raises what must end the connection."""
+        try:
+            if self._incoming is not None:
+                self._copy_message(self._incoming, letter, body)
+            elif letter in self._handlers and (letter == _SYNC or not self._is_skipping):
+                self._is_simple, self._is_last, self._is_idle = letter in (_QUERY, _FUNCTION_CALL), is_last, False
+                self._handlers[letter](body)
+        except _FATAL:
+            raise
+        except Exception as error:                           # the host has logged it, if it is a fault of ours
+            if getattr(error, "code", "") == "unauthorized":
+                raise
+            self._drop_copy()
+            self._script.clear()
+            self._reports.notices()
+            self._sql.fail()
+            self._output.error(error)
+            if self._is_simple or letter == _SYNC:
+                self.ready()
+            else:
+                self._is_skipping = True
+
+    def ready(self) -> None:
+        """Sends ReadyForQuery."""
+        session = self._session
+        self._reports.notices()
+        if self._reports.settings():
+            self.quick.forget()
+        if not session.in_transaction:
+            self._portals.clear()
+        self._output.put(_READY[b"E" if session.is_failed else b"T" if session.in_transaction else b"I"])
+        self._is_idle, self._is_skipping = True, False
+
+    @property
+    def has_notifications(self) -> bool:
+        return False
+
+    def rest(self) -> None:
+        """Called when all complete messages have been handled."""
+        self.quick.is_ready = self._is_idle and not self._session.is_failed and self._output.encoding == "utf-8"
+
+    def close(self) -> None:
+        self._drop_copy()
+
+    # ---------------------------------------------------------------- simple queries
+
+    def _query(self, body: bytes) -> None:
+        fields = Fields(body, self._output.encoding)
+        self._text = fields.text()
+        fields.end()
+        self.quick.unnamed = None
+        self._portals.pop("", None)
+        statements = self._sql.split(self._text)
+        if not statements:
+            self._output.put(EMPTY_QUERY)
+        self._script.extend(statements)
+        self._continue(is_whole=len(statements) == 1)
+
+    def _continue(self, *, is_whole: bool = False) -> None:
+        """Runs what is left of the Query, until a COPY needs its data."""
+        while self._script and self._incoming is None:
+            statement = self._script.popleft()
+            self._is_last = not self._script
+            self._request(statement, partial(self._run_simple, statement, is_whole))
+        if self._incoming is None:
+            self._commit()
+            self.ready()
+
+    def _run_simple(self, statement: Statement, is_whole: bool) -> None:
+        if self._begin_copy(statement):
+            return
+        sql, formats = self._sql, TEXT_FORMAT
+        result = sql.run_text(self._text, statement) if is_whole else sql.run_part(
+            self._text, statement, is_last=self._is_last)
+        if result.tag == "FETCH" and sql.fetches_binary(statement):
+            formats = BINARY_FORMAT
+        has_rows = result.has_rows or (result.tag == "SELECT" and sql.is_query(statement))
+        form = RowFormat((result.names, result.types) if has_rows else None, formats, self._output.encoding)
+        self._reports.notices()
+        if has_rows:
+            self._output.put(form.head)
+        self._complete(statement, result, self._send(form, result.fetchmany) if has_rows else result.row_count)
+        if is_whole:
+            self.quick.learn_text(self._text, statement, form, result.tag)
+
+    def _function_call(self, _body: bytes) -> None:
+        raise FeatureNotSupported("calls of functions by their id, which large objects use; call it by SELECT")
+
+    # ---------------------------------------------------------------- extended queries
+
+    def _parse(self, body: bytes) -> None:
+        fields = Fields(body, self._output.encoding)
+        name, text = fields.text(), fields.text()
+        declared = [fields.number(UINT32) for _ in range(fields.number(UINT16))]
+        fields.end()
+        if name and name in self._sql.prepared:
+            raise DuplicateStatement(f'prepared statement "{name}" already exists')
+        if not name:
+            self.quick.unnamed = None
+        prepared = self._host.run("prepare", partial(self._prepared, None if name else body, text, declared))
+        if name:
+            self._sql.prepared[name] = prepared
+        else:
+            self.quick.unnamed = prepared
+        self._output.put(PARSE_COMPLETE)
+
+    def _prepared(self, key: bytes | None, text: str, declared: Sequence[int]) -> Prepared:
+        """`key`: under which an unnamed statement is kept, since many drivers send it again for each run."""
+        parsed, version = self.quick.parsed, self._session.catalog.version
+        if key is not None and (kept := parsed.get(key)) is not None and kept.version == version:
+            return kept
+        statements = self._sql.split(text)
+        if len(statements) > 1:
+            raise SyntaxFailure("cannot insert multiple commands into a prepared statement")
+        prepared = Prepared(self._sql, statements[0] if statements else Statement(""), declared)
+        prepared.version = version
+        if key is not None and len(key) <= PARSED_BYTES_MAX:
+            if len(parsed) == PARSED_MAX:
+                del parsed[next(iter(parsed))]
+            parsed[key] = prepared
+        return prepared
+
+    def _statement(self, name: str) -> Prepared:
+        prepared = self._sql.prepared.get(name) if name else self.quick.unnamed
+        if prepared is None:
+            raise UndefinedStatement(f'prepared statement "{name}" does not exist' if name else
+                                     "unnamed prepared statement does not exist")
+        if not isinstance(prepared, Prepared):
+            prepared = self._sql.prepared[name] = adopted(self._sql, prepared)
+        return prepared
+
+    def _bind(self, body: bytes) -> None:
+        if (fields := read_bind(body)) is None:
+            raise ProtocolViolation
+        portal_name, name, formats, raw, result_formats = fields
+        names = Fields(portal_name + b"\0" + name + b"\0", self._output.encoding)
+        self._host.run("bind", partial(self._open, names.text(), names.text(), raw, (formats, result_formats)),
+                       "statement" if portal_name else "control")
+        self._output.put(BIND_COMPLETE)
+
+    def _open(self, portal_name: str, name: str, raw: list[bytes | None], formats: tuple[bytes, bytes]) -> None:
+        sql, encoding = self._sql, self._output.encoding
+        if portal_name and (self._portal(portal_name) or sql.cursor(portal_name)):
+            raise DuplicateCursor(f'cursor "{portal_name}" already exists')
+        self._portals.pop(portal_name, None)
+        prepared = self._statement(name)
+        reader, description = prepared.reader(formats[0], len(raw), encoding), prepared.described(sql)
+        with self._converting(prepared.needs_context):
+            values = reader.read(raw)
+        form = prepared.row_format(formats[1], encoding)
+        if (deeper := prepared.for_values(sql, values)) is not None:
+            description, form = deeper, RowFormat(deeper.columns, formats[1], encoding)
+        portal = Portal(prepared, description, values, form, formats)
+        if portal_name and not prepared.is_empty:
+            portal.cursor = sql.open_cursor(portal_name, description, values)
+        self._portals[portal_name] = portal
+
+    def _portal(self, name: str) -> Portal | None:
+        """None also if SQL has closed its cursor."""
+        portal = self._portals.get(name)
+        return portal if portal is None or portal.cursor is None or portal.cursor is self._sql.cursor(name) else None
+
+    def _declared(self, name: str) -> RowFormat:
+        """The format of a cursor that DECLARE has made. UndefinedCursor."""
+        if (cursor := self._sql.cursor(name)) is None:
+            raise UndefinedCursor(f'portal "{name}" does not exist')
+        return RowFormat(cursor.columns, BINARY_FORMAT if cursor.is_binary else TEXT_FORMAT, self._output.encoding)
+
+    def _target(self, body: bytes) -> tuple[bool, str]:
+        """(whether it is a portal, its name) of Describe and Close."""
+        fields = Fields(body, self._output.encoding)
+        kind, name = fields.take(1), fields.text()
+        fields.end()
+        if kind not in b"PS":
+            raise ProtocolViolation(f"invalid message subtype {kind[0]}")
+        return kind == b"P", name
+
+    def _describe(self, body: bytes) -> None:
+        is_portal, name = self._target(body)
+        if is_portal:
+            portal = self._portal(name)
+            self._output.put((self._declared(name) if portal is None else portal.form).head)
+            return
+
+        def describe() -> bytes:
+            prepared = self._statement(name)
+            prepared.described(self._sql)
+            return message(b"t", UINT16.pack(len(prepared.oids)) + b"".join(map(UINT32.pack, prepared.oids))) + (
+                prepared.row_format(TEXT_FORMAT, self._output.encoding).head)
+
+        self._output.put(self._host.run("describe", describe, "control"))
+
+    def _close(self, body: bytes) -> None:
+        is_portal, name = self._target(body)
+        if is_portal:
+            self._portals.pop(name, None)
+            self._session.cursors.pop(name, None)
+        elif name:
+            self._sql.prepared.pop(name, None)
+        else:
+            self.quick.unnamed = None
+        self._output.put(CLOSE_COMPLETE)
+
+    def _execute(self, body: bytes) -> None:
+        fields = Fields(body, self._output.encoding)
+        name, limit = fields.text(), max(fields.number(INT32), 0)
+        fields.end()
+        portal = self._portal(name)
+        if portal is None or portal.cursor is not None:
+            self._host.run("query", partial(self._fetch, name, portal.form if portal else self._declared(name), limit))
+        elif portal.prepared.is_empty:
+            self._output.put(EMPTY_QUERY)
+        else:
+            self._request(portal.description.statement, partial(self._run_portal, portal, limit))
+
+    def _fetch(self, name: str, form: RowFormat, limit: int) -> None:
+        cursor = self._sql.cursor(name)
+        assert cursor is not None
+        if self._session.is_failed:
+            raise TransactionAborted
+        require_types(form, cursor.columns[1])
+        count = self._send(form, lambda size: cursor.fetch(cursor.move("FETCH_FORWARD", size)), limit)
+        if limit and count == limit:
+            self._output.put(SUSPENDED)
+        else:
+            self._output.texts(b"C", f"SELECT {count}")
+
+    def _run_portal(self, portal: Portal, limit: int) -> None:
+        statement, form, result = portal.description.statement, portal.form, portal.result
+        if result is None:
+            if self._begin_copy(statement):
+                return
+            result = portal.result = self._sql.run(portal.description, portal.values, is_last=self._is_last)
+            self._reports.notices()
+            self.quick.learn(portal, result.tag)
+        elif self._session.is_failed:
+            raise TransactionAborted
+        elif form.columns is None:
+            raise NotInThatState("the portal has run already")
+        if form.columns is None:
+            self._complete(statement, result, result.row_count)
+            return
+        require_types(form, result.types)
+        count = self._send(form, result.fetchmany, limit)
+        if limit and count == limit:
+            self._output.put(SUSPENDED)
+        else:
+            self._complete(statement, result, count)
+
+    def _sync(self, _body: bytes) -> None:
+        self._commit()
+        self.ready()
+
+    # ---------------------------------------------------------------- what both have
+
+    def _request(self, statement: Statement, work: Callable[[], None]) -> None:
+        if statement.word == "COPY":
+            self._host.run("copy", work, "transfer")
+        else:
+            self._host.run("query", work)
+
+    def _commit(self) -> None:
+        if self._sql.is_implicit:
+            self._host.run("commit", self._sql.commit)
+
+    def _converting(self, needs_context: bool) -> AbstractContextManager[None]:
+        return self._sql.context() if needs_context else nullcontext()
+
+    def _send(self, form: RowFormat, fetch: Callable[[int], list[Row]], limit: int = 0) -> int:
+        """Sends up to `limit` rows, or all, and returns their number."""
+        count, output = 0, self._output
+        with self._converting(form.needs_context):
+            while size := min(PORTION_ROWS, limit - count) if limit else PORTION_ROWS:
+                rows = fetch(size)
+                form.writer.write(output.data, rows)
+                count += len(rows)
+                if len(rows) < size:
+                    break
+                output.send_if_large()
+        return count
+
+    def _complete(self, statement: Statement, result: Result, count: int) -> None:
+        """Sends CommandComplete. That of a Query's last statement says that the Query is committed."""
+        if self._is_simple and self._is_last:
+            self._sql.commit()
+            self._reports.notices()
+        tag = result.tag
+        if tag in ("COMMIT", "ROLLBACK") and not self._session.in_transaction:
+            self._portals.clear()
+        self._output.encoding = self._sql.encoding
+        self._output.texts(b"C", f"INSERT 0 {count}" if tag == "INSERT" else f"{tag} {max(count, 0)}" if tag in _COUNTED
+                           else "START TRANSACTION" if statement.word == "START" else tag)
+
+    # ---------------------------------------------------------------- COPY
+
+    def _begin_copy(self, statement: Statement) -> bool:
+        """False: it is not a COPY with the client."""
+        stream = self._sql.copy_stream(statement)
+        if stream is None:
+            return False
+        if stream.is_read:
+            self._incoming = copying.Incoming(statement, self._sql.temporary_folder, self._host.file_bytes_max)
+            self._output.put(copying.response(stream))
+            return True
+        self._output.put(copying.response(stream))
+        result = self._sql.copy(statement, cast(IO[bytes], copying.Outgoing(self._output)), is_last=self._is_last)
+        self._output.put(COPY_DONE)
+        self._reports.notices()
+        self._complete(statement, result, result.row_count)
+        return True
+
+    def _copy_message(self, incoming: copying.Incoming, letter: int, body: bytes) -> None:
+        if letter == _COPY_DATA:
+            incoming.add(body)
+        elif letter == _COPY_DONE:
+            self._host.run("copy", partial(self._load, incoming), "transfer")
+            self._drop_copy()
+            if self._is_simple:
+                self._continue()
+        elif letter == _COPY_FAIL:
+            raise StatementCancelled(f"COPY from stdin failed: {Fields(body, self._output.encoding).text()}")
+        elif letter not in (_SYNC, _FLUSH):                  # libpq sends these without knowing that it is a COPY
+            raise ProtocolViolation(f"unexpected message type 0x{letter:02X} during COPY from stdin")
+
+    def _load(self, incoming: copying.Incoming) -> None:
+        incoming.file.seek(0)
+        result = self._sql.copy(incoming.statement, incoming.file, is_last=self._is_last)
+        self._reports.notices()
+        self._complete(incoming.statement, result, result.row_count)
+
+    def _drop_copy(self) -> None:
+        if self._incoming is not None:
+            with suppress(OSError, PhantomError):            # a full disk refuses the buffer's rest
+                self._incoming.file.close()
+            self._incoming = None

@@ -1,0 +1,119 @@
+"""How values travel: as text or in binary, as the client asks for each parameter and column.
+
+The commonest are converted in _ext/fields.pyx, by their code. All others have the code CALL, and a function.
+"""
+from __future__ import annotations
+
+import struct
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from phantomdb.core.catalog.system.types import TYPES, type_modifier
+from phantomdb.core.query.errors import InvalidParameterValue
+from phantomdb.core.query.values.binary import binary_reader, binary_writer, decoded, shown_oid, shown_type
+from phantomdb.core.query.values.casts import caster, writer
+from phantomdb.core.values import JSON, TEXT, Kind, Type, array
+from phantomdb.frontends.postgres._ext.fields import (
+    BINARY_INTEGER, BOOLEAN, CALL, INTEGER, UTF8, RowWriter, ValueReader,
+)
+from phantomdb.frontends.postgres.messages import NO_DATA, UINT16, ProtocolViolation, message
+from phantomdb.frontends.sql.statements import Columns
+
+TEXT_FORMAT, BINARY_FORMAT = b"", b"\0\1"                    # as Bind says it for all values
+_COLUMN = struct.Struct(">IhIhih")
+_INTEGERS = {20: 8, 21: 2, 23: 4}                            # bytes, by the id of the type
+_TEXTS = (19, 25, 1042, 1043)
+_ENUMERATION_BYTES = 4
+_MOST_DIMENSIONS = 6
+_BY_SETTINGS = (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.ARRAY, Kind.ANY)
+
+Converter = tuple[int, int, Callable[[Any], Any]]            # code, bytes of an integer, function
+
+
+def binary_flags(formats: bytes, count: int, what: str) -> list[bool]:
+    """Whether each of `count` values is binary. `formats`: the codes of Bind; none, one for all, or one for each."""
+    codes = [code for (code,) in UINT16.iter_unpack(formats)]
+    if len(codes) > 1 and len(codes) != count:
+        raise ProtocolViolation(f"bind message has {len(codes)} {what} formats but there are {count}")
+    if max(codes, default=0) > 1:
+        raise InvalidParameterValue(f"unsupported format code: {max(codes)}")
+    return [bool(code) for code in codes] if len(codes) > 1 else [any(codes)] * count
+
+
+def depends_on_settings(types: Sequence[Type]) -> bool:
+    """Whether the text form of one may depend on the time zone, the present moment or the catalog."""
+    return any(type_.kind in _BY_SETTINGS or type_.form for type_ in types)
+
+
+class RowFormat:
+    """The rows of a statement as a client gets them. `head` is RowDescription, or NoData. UnicodeEncodeError."""
+
+    def __init__(self, columns: Columns | None, formats: bytes, encoding: str) -> None:
+        self.columns = columns
+        names, types = columns or ((), ())
+        flags = binary_flags(formats if columns else TEXT_FORMAT, len(types), "result")
+        self.oids = tuple(map(shown_oid, types))
+        self.writer = RowWriter([_output(*column, encoding) for column in zip(types, self.oids, flags, strict=True)])
+        self.needs_context = depends_on_settings(types)
+        self.head = NO_DATA if columns is None else message(b"T", UINT16.pack(len(names)) + b"".join([
+            name.replace("\0", "").encode(encoding) + b"\0" + _COLUMN.pack(
+                0, 0, oid, _length(type_, oid), type_modifier(shown_type(type_)), is_binary)
+            for name, type_, oid, is_binary in zip(names, types, self.oids, flags, strict=True)]))
+
+
+def _length(type_: Type, oid: int) -> int:
+    return _ENUMERATION_BYTES if type_.enumeration is not None else TYPES[oid].length if oid in TYPES else -1
+
+
+def _output(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:
+    is_plain = type_.kind is Kind.TEXT and oid in _TEXTS and encoding == "utf-8"
+    if is_binary:
+        code = UTF8 if is_plain else BINARY_INTEGER if oid in _INTEGERS else CALL
+        return code, _INTEGERS.get(oid, 0), binary_writer(type_, encoding)
+    text = writer(type_)
+    code = UTF8 if is_plain else INTEGER if oid in _INTEGERS else BOOLEAN if type_.kind is Kind.BOOL else CALL
+    return code, 0, lambda value: text(value).encode(encoding)
+
+
+def value_reader(types: Sequence[Type], oids: Sequence[int], formats: bytes, encoding: str) -> ValueReader:
+    """Reads the parameters of a statement. `oids`: of their types, as the client knows them."""
+    flags = binary_flags(formats, len(types), "parameter")
+    return ValueReader([_input(*parameter, encoding) for parameter in zip(types, oids, flags, strict=True)])
+
+
+def _input(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:
+    if type_.kind is Kind.TEXT and oid in _TEXTS and not type_.form and type_.length is None:
+        return UTF8 if encoding == "utf-8" else CALL, 0, lambda data: decoded(data, encoding)
+    size = _INTEGERS.get(oid, 0)
+    if is_binary:
+        return BINARY_INTEGER if size else CALL, size, binary_reader(type_, encoding, oid)
+    if type_.kind is Kind.ARRAY:
+        return CALL, 0, lambda data: _array(decoded(data, encoding), type_)
+    read = caster(TEXT, type_)
+    return INTEGER if size else CALL, size, lambda data: read(decoded(data, encoding))
+
+
+def _array(text: str, type_: Type) -> Any:
+    """An array with as many dimensions as its text has."""
+    opening = text[:len(text) - len(text.lstrip("{ \t\n"))]
+    return caster(TEXT, with_dimensions(type_, min(opening.count("{"), _MOST_DIMENSIONS)) if text.strip("{} \t\n")
+                  else type_)(text)
+
+
+def with_dimensions(type_: Type, count: int) -> Type:
+    """The type of arrays with the same elements. To PostgreSQL's clients all of them are one type."""
+    while type_.element is not None:
+        type_ = type_.element
+    for _ in range(max(count, 1)):
+        type_ = array(type_)
+    return type_
+
+
+def type_for(value: object, type_: Type) -> Type:
+    """The type of a parameter with the dimensions of its value."""
+    if type_.kind is not Kind.ARRAY or not value or with_dimensions(type_, 1) == array(JSON):
+        return type_
+    count = 0
+    while isinstance(value, list) and value:
+        value, count = value[0], count + 1
+    return with_dimensions(type_, count)

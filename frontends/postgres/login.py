@@ -1,0 +1,136 @@
+"""The beginning of a connection: the startup message, the key, and requests to cancel another connection's statement.
+
+    startup --> no keys on this server ------------------------------------------> session
+            '-> SASL: challenge, proof (SCRAM-SHA-256) ----------------------------^
+            '-> the key as a password, for keys that are older than SCRAM here ----^
+"""
+from __future__ import annotations
+
+import hmac
+import re
+import secrets
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from phantomdb.core.query.errors import FeatureNotSupported, QueryError, SyntaxFailure
+from phantomdb.frontends.postgres.backend import Backend
+from phantomdb.frontends.postgres.messages import INT32, UINT32, Fields, ProtocolViolation, message
+
+if TYPE_CHECKING:
+    from phantomdb.core.frontend_types import Host, Scram
+    from phantomdb.frontends.postgres.output import Output
+
+MAJOR_VERSION, CANCEL_REQUEST = 3, 80877102
+MECHANISM = "SCRAM-SHA-256"
+_OK, _PASSWORD, _SASL, _SASL_CONTINUE, _SASL_FINAL = 0, 3, 10, 11, 12
+_PASSWORD_MESSAGE = ord("p")
+# Tools connect to "postgres" when they need just any database.
+_MAINTENANCE, _MAIN = "postgres", "main"
+# These programs do not run a transaction again after a conflict.
+_DEFAULTS = {"default_transaction_isolation": "read committed"}
+
+_cancellable: dict[bytes, tuple[bytes, Callable[[], None]]] = {}         # by process id: the secret, the function
+
+
+class InvalidAuthorization(QueryError):
+    code, sqlstate = "invalid_authorization", "28000"
+
+
+class Login:
+    """handle() takes the client's messages until it returns a Backend, or `is_over`. Its errors end the connection."""
+
+    def __init__(self, host: Host, output: Output) -> None:
+        self._host, self._output = host, output
+        self.has_begun = self.is_over = False
+        self._options: dict[str, str] = {}
+        self._expected: Callable[[bytes], Backend | None] = self._start
+        self._number = b""
+
+    def handle(self, letter: int, body: bytes) -> Backend | None:
+        if self.has_begun and letter != _PASSWORD_MESSAGE:
+            raise ProtocolViolation(f"expected password response, got message type {letter}")
+        self.has_begun = True
+        return self._expected(body)
+
+    def _start(self, body: bytes) -> Backend | None:
+        fields = Fields(body)
+        version = fields.number(UINT32)
+        if version == CANCEL_REQUEST:
+            secret, cancel = _cancellable.get(fields.take(4), (b"", None))
+            if cancel is not None and hmac.compare_digest(secret, fields.take(4)):
+                cancel()
+            self.is_over = True
+            return None
+        if version >> 16 != MAJOR_VERSION:
+            raise FeatureNotSupported(f"unsupported frontend protocol {version >> 16}.{version & 0xFFFF}: server "
+                                      "supports 3.0 to 3.0")
+        if self._host.is_exposed:                            # before it sends its key
+            raise InvalidAuthorization("PostgreSQL's protocol needs TLS for other machines: phantomdb serve "
+                                       "--certificate, and sslmode=require in the client")
+        while name := fields.text():
+            self._options[name] = fields.text()
+        fields.end()
+        unknown = [name for name in self._options if name.startswith("_pq_.")]
+        if unknown or version & 0xFFFF:
+            self._output.texts(b"v", *unknown, head=INT32.pack(MAJOR_VERSION << 16) + INT32.pack(len(unknown)))
+        return self._ask_for_key()
+
+    def _ask_for_key(self) -> Backend | None:
+        if not self._options.get("user"):
+            raise InvalidAuthorization("no PostgreSQL user name specified in startup packet")
+        if not self._host.needs_key:
+            return self._enter(None)
+        if (scram := self._host.scram(self._options["user"])) is None:
+            self._expected = lambda body: self._enter(Fields(body).text())
+            self._request(_PASSWORD)
+        else:
+            self._expected = lambda body: self._challenge(scram, body)
+            self._request(_SASL, MECHANISM.encode() + b"\0\0")
+        return None
+
+    def _challenge(self, scram: Scram, body: bytes) -> None:
+        def finish(final: bytes) -> Backend:
+            scram.respond(final)
+            return self._enter(scram)
+
+        fields = Fields(body)
+        if fields.text() != MECHANISM:
+            raise ProtocolViolation("client selected an invalid SASL authentication mechanism")
+        self._request(_SASL_CONTINUE, scram.challenge(fields.take(fields.number(INT32))))
+        self._expected = finish
+
+    def _request(self, kind: int, data: bytes = b"") -> None:
+        self._output.put(message(b"R", INT32.pack(kind) + data))
+
+    def _enter(self, key: str | Scram | None) -> Backend:
+        options = {name: value for name, value in self._options.items() if not name.startswith("_pq_.")}
+        user = options.pop("user")
+        database = options.pop("database", "") or user
+        session = self._host.log_in(key, database, *[_MAIN] * (database == _MAINTENANCE))
+        if key is not None and not isinstance(key, str):
+            self._request(_SASL_FINAL, key.signature)
+        self._request(_OK)
+        if options.pop("replication", "off").lower() not in ("off", "false", "no", "0"):
+            raise FeatureNotSupported("PostgreSQL's replication; phantomdb backup copies a database")
+        backend = Backend(self._host, self._output, session,
+                          _DEFAULTS | settings_in(options.pop("options", "")) | options)
+        self._number, secret = INT32.pack(session.backend.number), secrets.token_bytes(4)
+        _cancellable[self._number] = secret, self._host.interrupt
+        self._output.put(message(b"K", self._number + secret))
+        backend.ready()
+        return backend
+
+    def close(self) -> None:
+        _cancellable.pop(self._number, None)
+
+
+def settings_in(options: str) -> dict[str, str]:
+    """The settings in a client's `options`: -c name=value, or --name=value. A backslash keeps a blank."""
+    words = iter([re.sub(r"\\(.)", r"\1", word) for word in re.findall(r"(?:\\.|[^\s\\])+", options)])
+    settings = {}
+    for word in words:
+        name, is_complete, value = (next(words, "") if word == "-c" else word[2:]).partition("=")
+        if word[:2] not in ("-c", "--") or not is_complete:
+            raise SyntaxFailure(f"invalid command-line argument for server process: {word}; write -c name=value")
+        settings[name.replace("-", "_")] = value
+    return settings

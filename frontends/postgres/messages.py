@@ -1,0 +1,85 @@
+"""The fields of messages. A message is a letter, its length with these four bytes, and a body."""
+from __future__ import annotations
+
+import struct
+
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.query.errors import QueryError
+from phantomdb.core.query.notices import Notice
+from phantomdb.core.query.values.binary import decoded
+from phantomdb.core.sqlstates import sqlstate_of
+
+INT16, INT32, UINT16, UINT32 = (struct.Struct(form) for form in (">h", ">i", ">H", ">I"))
+_STATES = {"unauthorized": "28P01"}
+
+
+class ProtocolViolation(QueryError):
+    code, sqlstate, advice = "protocol_violation", "08P01", "invalid message format"
+
+
+class ResultTypeChanged(QueryError):
+    """Drivers prepare the statement again when they see this error from this routine of PostgreSQL."""
+
+    code, sqlstate, advice = "result_type_changed", "0A000", "cached plan must not change result type"
+    routine = "RevalidateCachedQuery"
+
+
+def message(letter: bytes, body: bytes = b"") -> bytes:
+    return letter + INT32.pack(len(body) + 4) + body
+
+
+PARSE_COMPLETE, BIND_COMPLETE, CLOSE_COMPLETE, NO_DATA, SUSPENDED, EMPTY_QUERY, COPY_DONE = (
+    message(bytes((letter,))) for letter in b"123nsIc")
+
+
+class Fields:
+    """Reads the body of a message. Its methods raise ProtocolViolation, and text() CharacterNotInRepertoire."""
+
+    def __init__(self, body: bytes, encoding: str = "utf-8") -> None:
+        self._body, self._at, self._encoding = body, 0, encoding
+
+    def take(self, size: int) -> bytes:
+        if not 0 <= size <= len(self._body) - self._at:
+            raise ProtocolViolation("insufficient data left in message")
+        self._at += size
+        return self._body[self._at - size:self._at]
+
+    def number(self, form: struct.Struct) -> int:
+        number: int = form.unpack(self.take(form.size))[0]
+        return number
+
+    def text(self) -> str:
+        end = self._body.find(0, self._at)
+        if end < 0:
+            raise ProtocolViolation("invalid string in message")
+        return decoded(self.take(end + 1 - self._at)[:-1], self._encoding)
+
+    def end(self) -> None:
+        if self._at != len(self._body):
+            raise ProtocolViolation
+
+
+def error_response(error: Exception, severity: str = "ERROR", encoding: str = "utf-8") -> bytes:
+    """The field for PostgreSQL's routine has our own code of the error."""
+    if isinstance(error, PhantomError):
+        state, text, code = _STATES.get(error.code) or sqlstate_of(error), str(error), error.code
+    elif isinstance(error, UnicodeEncodeError):
+        state, code = "22P05", "untranslatable_character"
+        text = f'character {error.object[error.start]!a} has no equivalent in encoding "{encoding}"'
+    else:
+        state, text, code = "XX000", f"{type(error).__name__}: {error}", PhantomError.code
+    more = {letter: getattr(error, name, None) for letter, name in (
+        ("D", "detail"), ("H", "hint"), ("P", "position"), ("t", "table"), ("c", "column"), ("n", "constraint"))}
+    return _report(b"E", {"S": severity, "V": severity, "C": state, "M": text, **more,
+                          "R": getattr(error, "routine", code)}, encoding)
+
+
+def notice_response(notice: Notice, encoding: str) -> bytes:
+    return _report(b"N", {"S": notice.severity, "V": notice.severity, "C": notice.sqlstate, "M": notice,
+                          "D": notice.detail, "H": notice.hint}, encoding)
+
+
+def _report(letter: bytes, fields: dict[str, object], encoding: str) -> bytes:
+    # A message may quote a value, and a zero byte in that must not end the field.
+    texts = [f"{name}{value}".replace("\0", "\\0") for name, value in fields.items() if value is not None]
+    return message(letter, "\0".join([*texts, "", ""]).encode(encoding, "backslashreplace"))

@@ -1,0 +1,40 @@
+"""What goes to a client. It is collected, and sent when its messages have been answered or when it has grown large."""
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from phantomdb.frontends.postgres.messages import error_response, message
+
+if TYPE_CHECKING:
+    from phantomdb.core.frontend_types import Host
+
+SENT_BYTES = 1 << 17                     # at a time, of a long answer
+
+
+class Output:
+    """`data` has whole messages only."""
+
+    def __init__(self, host: Host) -> None:
+        self._host = host
+        self.data = bytearray()
+        self.encoding = "utf-8"
+
+    def put(self, data: bytes) -> None:
+        self.data += data
+
+    def texts(self, letter: bytes, *texts: str, head: bytes = b"") -> None:
+        """A message that consists of texts. UnicodeEncodeError."""
+        self.data += message(letter, head + "\0".join([*texts, ""]).encode(self.encoding))
+
+    def error(self, error: Exception, severity: str = "ERROR") -> None:
+        self.data += error_response(error, severity, self.encoding)
+
+    def take(self) -> bytes:
+        data = bytes(self.data)
+        self.data.clear()
+        return data
+
+    def send_if_large(self) -> None:
+        """Waits while the client has much to read. Raises as Host.send()."""
+        if len(self.data) >= SENT_BYTES:
+            self._host.send(self.take())

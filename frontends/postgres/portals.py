@@ -1,0 +1,106 @@
+"""Prepared statements and portals.
+
+    Parse --> Prepared --Bind, with values and formats--> Portal --Execute, once or in parts--> rows
+
+Named statements are those of PREPARE, too. A named portal of a query is a cursor, as DECLARE makes it.
+"""
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+from phantomdb.core.query.values.binary import shown_oid
+from phantomdb.core.values import Kind, Type
+from phantomdb.frontends.postgres.formats import RowFormat, depends_on_settings, type_for, value_reader
+from phantomdb.frontends.postgres.messages import ProtocolViolation, ResultTypeChanged
+from phantomdb.frontends.sql.statements import Columns, Cursor, Description, PreparedStatement, Statement, Statements
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.result import Result
+    from phantomdb.frontends.postgres._ext.fields import ValueReader
+    from phantomdb.frontends.postgres._ext.quick_queries import Known
+
+FORMATS_MAX = 16                         # kept for a statement
+
+
+class Prepared(PreparedStatement):
+    """`declared`: the ids of its parameters' types, 0 for any that the statement shall tell. A `statement` without text
+    is the empty query. Raises the errors of binding it."""
+
+    def __init__(self, sql: Statements, statement: Statement, declared: Sequence[int]) -> None:
+        self.is_empty = not statement.text
+        types = [sql.type_of(oid) for oid in declared]
+        super().__init__(statement, () if self.is_empty else sql.parameters(statement, types))
+        self.oids = [declared[index] if index < len(types) and types[index] is not None else shown_oid(type_)
+                     for index, type_ in enumerate(self.types)]
+        self.needs_context = depends_on_settings(self.types)
+        self.version = -1                                    # of the catalog, for one that is kept by its text
+        self.has_arrays = any(type_.kind is Kind.ARRAY for type_ in self.types)
+        self._description = Description(statement, (), None) if self.is_empty else sql.describe(statement, self.types)
+        self._readers: dict[tuple[bytes, str], ValueReader] = {}
+        self._formats: dict[tuple[bytes, str], RowFormat] = {}
+        self.known: dict[bytes, Known] = {}                  # by the formats of Bind (quick.py)
+
+    def described(self, sql: Statements) -> Description:
+        """The statement as it would run now. ResultTypeChanged: the client has been told other columns."""
+        before = self._description
+        if self.is_empty:
+            return before
+        now = sql.describe(self.statement, self.types)
+        if now.bound is None or now.bound is not before.bound:
+            if now.bound is not None and _shown(now.columns) != _shown(before.columns):
+                raise ResultTypeChanged
+            self._description = now
+            self._formats.clear()
+        return self._description
+
+    def for_values(self, sql: Statements, values: Sequence[Any]) -> Description | None:
+        """Another description, if an array among the values has other dimensions than its type."""
+        if not self.has_arrays:
+            return None
+        types = tuple(map(type_for, values, self.types))
+        return None if types == self.types else sql.describe(self.statement, types)
+
+    def reader(self, formats: bytes, count: int, encoding: str) -> ValueReader:
+        if count != len(self.types):
+            raise ProtocolViolation(f"bind message supplies {count} parameters, but the prepared statement requires "
+                                    f"{len(self.types)}")
+        if (reader := self._readers.get((formats, encoding))) is None:
+            if len(self._readers) == FORMATS_MAX:
+                self._readers.clear()
+            reader = self._readers[formats, encoding] = value_reader(self.types, self.oids, formats, encoding)
+        return reader
+
+    def row_format(self, formats: bytes, encoding: str) -> RowFormat:
+        """Of the last result of described()."""
+        if (form := self._formats.get((formats, encoding))) is None:
+            if len(self._formats) == FORMATS_MAX:
+                self._formats.clear()
+            form = self._formats[formats, encoding] = RowFormat(self._description.columns, formats, encoding)
+        return form
+
+
+def adopted(sql: Statements, prepared: PreparedStatement) -> Prepared:
+    """A statement that PREPARE has made."""
+    return Prepared(sql, prepared.statement, [shown_oid(type_) for type_ in prepared.types])
+
+
+def _shown(columns: Columns | None) -> tuple[tuple[str, ...], list[int]] | None:
+    return columns and (columns[0], [shown_oid(type_) for type_ in columns[1]])
+
+
+def require_types(form: RowFormat, types: Sequence[Type]) -> None:
+    """ResultTypeChanged: the client has been told other types than the rows have."""
+    if form.columns is not None and form.columns[1] != types and form.oids != tuple(map(shown_oid, types)):
+        raise ResultTypeChanged
+
+
+class Portal:
+    """A statement with its values. `result` is set when it has run."""
+
+    def __init__(self, prepared: Prepared, description: Description, values: list[Any], form: RowFormat,
+                 formats: tuple[bytes, bytes]) -> None:
+        self.prepared, self.description, self.values, self.form, self.formats = (
+            prepared, description, values, form, formats)
+        self.result: Result | None = None
+        self.cursor: Cursor | None = None

@@ -1,0 +1,77 @@
+"""Statements that the server's loop answers itself, since a thread would cost several times as much as they do.
+
+These are the fast statements of SQL that have run before in this session: reads of a few rows, changes of a few rows
+inside a transaction, and BEGIN. This module learns them; _ext/quick_queries.pyx runs them.
+"""
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+from phantomdb.core.query.result import Result
+from phantomdb.frontends.postgres._ext.quick_queries import Known, QuickQueries
+from phantomdb.frontends.postgres.portals import FORMATS_MAX, Portal, Prepared
+from phantomdb.frontends.sql.statements import Shortcut, Statement, Statements, lift
+
+if TYPE_CHECKING:
+    from phantomdb.core.frontend_types import Host
+    from phantomdb.core.query.session import Session
+    from phantomdb.frontends.postgres.formats import RowFormat
+
+TEXTS_MAX, TEXT_CHARACTERS_MAX = 1000, 4096
+
+
+class Quick(QuickQueries):
+    """Also has the unnamed statement, and those that it has been before (`parsed`, by the body of Parse)."""
+
+    unnamed: Prepared | None
+    parsed: dict[bytes, Prepared]
+
+    def __init__(self, host: Host, sql: Statements, portals: dict[str, Portal]) -> None:
+        super().__init__(sql.session, sql.prepared, portals, Prepared, lift, sql.context)
+        self._host, self._sql = host, sql
+
+    def learn(self, portal: Portal, tag: str) -> None:
+        """Called when a portal has run."""
+        prepared, (formats, result_formats) = portal.prepared, portal.formats
+        key, description = formats + b"," + result_formats, portal.description
+        known = prepared.known.get(key)
+        if (known is not None and known.source is description and known.epoch == self.epoch) or (
+                description.parameters is not prepared.types or prepared.has_arrays or self._sql.encoding != "utf-8"):
+            return
+        shortcut = self._beginning(description.statement) or self._sql.shortcut(description)
+        if shortcut is not None:
+            if len(prepared.known) == FORMATS_MAX:
+                prepared.known.clear()
+            known = prepared.known[key] = self._known(shortcut, portal.form, tag, prepared.needs_context)
+            known.source, known.reader = description, prepared.reader(formats, len(prepared.types), "utf-8")
+
+    def learn_text(self, text: str, statement: Statement, form: RowFormat, tag: str) -> None:
+        """Called when a Query of one statement has run."""
+        if len(text) > TEXT_CHARACTERS_MAX or self._sql.encoding != "utf-8":
+            return
+        shortcut = self._beginning(statement) or self._sql.text_shortcut(text)
+        if shortcut is None:
+            return
+        if len(self.texts) + len(self.shapes) >= TEXTS_MAX:
+            self.texts.clear()
+            self.shapes.clear()
+        known = self._known(shortcut, form, tag, False)
+        if not shortcut.places:
+            self.texts[text] = known
+        elif (lifted := lift(text)) is not None:
+            known.source = lifted[1]
+            self.shapes[lifted[0]] = known
+
+    def _known(self, shortcut: Shortcut, form: RowFormat, tag: str, needs_context: bool) -> Known:
+        return Known(*shortcut, None if form.columns is None else form.writer, form.head,
+                     b"INSERT 0" if tag == "INSERT" else tag.encode(), needs_context or form.needs_context, self.epoch)
+
+    def _beginning(self, statement: Statement) -> Shortcut | None:
+        return Shortcut(self._begin, False, ()) if statement.text.upper() == "BEGIN" else None
+
+    def _begin(self, session: Session, _values: Sequence[Any]) -> Result | None:
+        if session.in_transaction:
+            return None
+        self._host.begin()
+        return Result(tag="BEGIN")

@@ -1,0 +1,47 @@
+"""What a session tells its client unasked: notices, changed settings and notifications."""
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from phantomdb.core.query.notices import SEVERITIES, Notice
+from phantomdb.frontends.postgres.messages import message, notice_response
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.postgres.output import Output
+    from phantomdb.frontends.sql.statements import Statements
+
+REPORTED = ("application_name", "client_encoding", "DateStyle", "default_transaction_read_only", "in_hot_standby",
+            "integer_datetimes", "IntervalStyle", "is_superuser", "server_encoding", "server_version",
+            "session_authorization", "standard_conforming_strings", "TimeZone")
+
+
+class Reports:
+    def __init__(self, sql: Statements, output: Output) -> None:
+        self._sql, self._session, self._output = sql, sql.session, output
+        self._seen: tuple[object, ...] = ()                  # what the reported values were computed from
+        self._reported: dict[str, str] = {}
+
+    def notices(self) -> None:
+        """Sends those that client_min_messages lets through."""
+        session, output = self._session, self._output
+        if not session.notices:
+            return
+        least = SEVERITIES.index(self._sql.setting("client_min_messages").upper().rstrip("12345"))
+        for text in session.notices:
+            notice = text if isinstance(text, Notice) else Notice(text)
+            if SEVERITIES.index(notice.severity) >= least:
+                output.put(notice_response(notice, output.encoding))
+        session.notices.clear()
+
+    def settings(self) -> bool:
+        """Sends ParameterStatus for each value that has changed. False: no setting has changed at all."""
+        session, output = self._session, self._output
+        if self._seen == (session.settings, session.scope, session.user, session.role):
+            return False
+        self._seen = dict(session.settings), session.scope, session.user, session.role
+        output.encoding = self._sql.encoding
+        for name in REPORTED:
+            if (value := self._sql.setting(name)) != self._reported.get(name):
+                self._reported[name] = value
+                output.put(message(b"S", f"{name}\0{value}\0".encode(output.encoding, "replace")))
+        return True

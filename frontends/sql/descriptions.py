@@ -1,0 +1,155 @@
+"""What a statement takes and gives, found without running it.
+
+    SELECT name FROM item WHERE id = $1        takes (integer), gives (name text)
+
+A parameter without a declared type gets the type to which the binder first converts it, or else text. The statement is
+then bound with exactly these types, so its plan and its columns do not depend on the values of a run.
+"""
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.text import sql_text
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import IndeterminateDatatype, QueryError, StatementTooComplex, SyntaxFailure
+from phantomdb.core.query.values.coercion import without_parameters
+from phantomdb.core.values import JSON, NULL, TEXT, Kind, Type
+from phantomdb.frontends.sql import clauses, cursors, settings
+from phantomdb.frontends.sql.expressions import ExpressionBinder
+from phantomdb.frontends.sql.parameters import TypedValues, parameter_types
+from phantomdb.frontends.sql.parse import CHANGES, Statement, part, query_of
+from phantomdb.frontends.sql.scope import Scope
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.base_session import BaseSqlSession
+    from phantomdb.frontends.sql.plan_cache import BoundStatement
+
+Columns = tuple[tuple[str, ...], tuple[Type, ...]]           # names and types
+_WRAPPERS = ("ExplainStmt", "DeclareCursorStmt", "CreateTableAsStmt")        # their "query" is a statement
+
+
+@dataclass(frozen=True, slots=True)
+class Description:
+    """`parameters`: the types of $1, $2, ... `columns` None: it gives no rows. `bound`: its plan, if it has one."""
+
+    statement: Statement
+    parameters: tuple[Type, ...]
+    columns: Columns | None
+    bound: BoundStatement | None = None
+
+
+def parameters_of(sql: BaseSqlSession, statement: Statement, declared: Sequence[Type | None]) -> tuple[Type, ...]:
+    """The types of $1, $2, ...; `declared` may have gaps, and be too short. IndeterminateDatatype: a number is neither
+    declared nor used. SyntaxFailure: the statement has ? or :name. Raises the errors of binding."""
+    keys = statement.parameters if statement.kind != "PrepareStmt" else ()
+    if keys:
+        data = statement.text.encode()
+        numbers = {int(data[start + 1:stop] or b"0") - 1 for kind, start, stop in sql_text.tokens(statement.text)
+                   if kind == sql_text.PARAMETER}
+        if numbers != set(keys):
+            raise SyntaxFailure("syntax error: parameters are written $1, $2, ... here, not ? or :name")
+    count = max([key + 1 for key in keys if isinstance(key, int)], default=0)
+    types = [*declared, *[None] * (count - len(declared))]
+    if None in types:
+        asked = _asked_types(sql, statement, [type_ or NULL for type_ in types[:count]]) if keys else {}
+        places = {key: place for place, key in enumerate(keys)}
+        for index, type_ in enumerate(types):
+            if type_ is None:
+                if index not in places:
+                    raise IndeterminateDatatype(f"could not determine data type of parameter ${index + 1}")
+                types[index] = asked.get(places[index])
+    return tuple([TEXT if type_ is None or type_.kind in (Kind.NULL, Kind.ANY) else without_parameters(type_)
+                  for type_ in types])
+
+
+def _asked_types(sql: BaseSqlSession, statement: Statement, types: Sequence[Type]) -> dict[int, Type]:
+    """The types to which the binder converts parameters, by their places in `statement.parameters`."""
+    kind, node = part(statement.node)
+    if kind in _WRAPPERS:
+        return _asked_types(sql, statement.inner(node["query"]), types)
+    if kind == "ExecuteStmt":
+        return _asked_types(sql, statement.inner(query_of(node.get("params", []))), types)
+    queries = sql.binder(statement, parameter_types(statement.parameters, types, ()))
+    try:
+        with sql.binding(queries.names):
+            if kind == "CallStmt":
+                from phantomdb.frontends.sql.routines.calls import bind_procedure
+                bind_procedure(ExpressionBinder(queries, Scope(), clauses.SELECT), node["funccall"])
+            elif kind == "SelectStmt" or kind in CHANGES:
+                queries.statement(_plain(statement).node)
+    except QueryError as error:
+        raise statement.placed(error) from None
+    except RecursionError:
+        raise StatementTooComplex from None
+    return queries.builder.asked_types
+
+
+def _plain(statement: Statement) -> Statement:
+    """A query or change without what its plan does not have: INTO, and WHERE CURRENT OF."""
+    kind, node = part(statement.node)
+    left_out = "intoClause" if "intoClause" in node else (
+        "whereClause" if "CurrentOfExpr" in node.get("whereClause", ()) else None)
+    if left_out is None:
+        return statement
+    return statement.inner({kind: {name: value for name, value in node.items() if name != left_out}})
+
+
+def typed(description: Description, values: Sequence[object]) -> TypedValues:
+    """The values of a run as the statement takes them; those that it does not use are left out."""
+    count = max([key + 1 for key in description.statement.parameters if isinstance(key, int)], default=0)
+    return TypedValues(values[:count], description.parameters[:count])
+
+
+def describe(sql: BaseSqlSession, statement: Statement, parameters: tuple[Type, ...]) -> Description:
+    """The statement as it would run now. Raises the errors of binding."""
+    kind, node = part(statement.node)
+    bare = Description(statement, parameters, None)
+    if statement.is_select_into or not (kind == "SelectStmt" or kind in CHANGES):
+        return Description(statement, parameters, _columns_of_utility(sql, bare))
+    try:
+        if _plain(statement) is not statement or statement.as_of:        # each run has a plan of its own
+            queries = sql.binder(statement, parameter_types(statement.parameters, typed(bare, ()).types, ()))
+            with sql.binding(queries.names):
+                return Description(statement, parameters, _columns(queries.statement(_plain(statement).node)))
+        bound = sql.bind(statement, typed(bare, [None] * len(parameters)))
+    except QueryError as error:
+        raise statement.placed(error) from None
+    except RecursionError:
+        raise StatementTooComplex from None
+    return Description(statement, parameters, _columns(bound.statement), bound)
+
+
+def _columns(statement: plan.Statement) -> Columns | None:
+    if isinstance(statement, plan.Steps):
+        return _columns(statement.last)
+    if isinstance(statement, plan.Query):
+        return statement.names, tuple([column.type for column in statement.columns])
+    returning = getattr(statement, "returning", None)
+    return None if returning is None else (returning.names, tuple([item.column.type for item in returning.items]))
+
+
+def _columns_of_utility(sql: BaseSqlSession, description: Description) -> Columns | None:
+    statement = description.statement
+    kind, node = part(statement.node)
+    if kind == "VariableShowStmt":
+        result = settings.run_show(sql.session, node)
+        return result.names, result.types
+    if kind == "ExplainStmt":
+        options = {item["DefElem"]["defname"]: item["DefElem"].get("arg") for item in node.get("options", ())}
+        is_json = (form := options.get("format")) is not None and settings.text_of_constant(form).lower() == "json"
+        return ("QUERY PLAN",), (JSON if is_json else TEXT,)
+    if kind == "FetchStmt" and "ismove" not in node:
+        cursor = sql.session.cursors.get(node["portalname"])
+        return cursor.columns if isinstance(cursor, cursors.Cursor) else None
+    if kind == "ExecuteStmt" and (prepared := sql.prepared.get(node["name"])) is not None:
+        return describe(sql, prepared.statement, parameters_of(sql, prepared.statement, prepared.types)).columns
+    if kind == "CallStmt":
+        from phantomdb.frontends.sql.routines.calls import bind_procedure
+        queries = sql.binder(statement, parameter_types(statement.parameters, typed(description, ()).types, ()))
+        with sql.binding(queries.names):
+            invocation, _ = bind_procedure(ExpressionBinder(queries, Scope(), clauses.SELECT), node["funccall"])
+        row = invocation.signature.result.composite
+        return None if row is None else (row.names, row.types)
+    return None

@@ -1,0 +1,285 @@
+"""SQL for a frontend that speaks a protocol: statements are described before they run, and have typed parameters.
+
+This module is part of the published interface (docs/frontends.md).
+
+    statements = Statements(session)
+    (statement,) = statements.split("SELECT name FROM item WHERE id = $1")
+    description = statements.describe(statement, statements.parameters(statement))
+    result = statements.run(description, [7])
+"""
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager
+from typing import IO, TYPE_CHECKING, Any, Literal, NamedTuple
+
+from phantomdb.core._ext.rows.row_reads import RangeQuery
+from phantomdb.core._ext.text.sql_text import lift
+from phantomdb.core.catalog.objects import Domain
+from phantomdb.core.catalog.system.types import TYPES
+from phantomdb.core.query.errors import (
+    FeatureNotSupported, NoActiveTransaction, SyntaxFailure, TransactionAborted, UndefinedObject,
+)
+from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
+from phantomdb.core.query.notices import warning
+from phantomdb.core.query.result import Result
+from phantomdb.core.values import Composite, Enumeration, Type, array, composed, enumerated
+from phantomdb.frontends.sql import cursors, descriptions, settings
+from phantomdb.frontends.sql.base_session import PreparedStatement
+from phantomdb.frontends.sql.cursors import Cursor
+from phantomdb.frontends.sql.datatypes import type_named
+from phantomdb.frontends.sql.descriptions import Columns, Description
+from phantomdb.frontends.sql.encodings import CODECS
+from phantomdb.frontends.sql.parse import Statement, part, split
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.session import Session
+    from phantomdb.frontends.sql.frontend import SqlSession
+
+__all__ = ["Columns", "CopyStream", "Cursor", "Description", "PreparedStatement", "Shortcut", "Statement", "Statements",
+           "lift"]
+
+_Control = Literal["", "begin", "end", "savepoint", "rollback to", "alone"]
+_CONTROLS: dict[str, _Control] = {
+    "TRANS_STMT_BEGIN": "begin", "TRANS_STMT_START": "begin", "TRANS_STMT_COMMIT": "end", "TRANS_STMT_ROLLBACK": "end",
+    "TRANS_STMT_SAVEPOINT": "savepoint", "TRANS_STMT_RELEASE": "savepoint", "TRANS_STMT_ROLLBACK_TO": "rollback to"}
+_UNKNOWN = 705
+
+
+class Shortcut(NamedTuple):
+    """A way to run a statement that neither waits nor takes long. `run(session, values)` gives the result, or None if
+    nothing has happened and the statement needs the general path. A change may only run so inside a transaction.
+    `places`: which of the statement's parameters, or of the constants that lift() finds, are the values."""
+
+    run: Callable[[Any, Sequence[Any]], Result | None]
+    is_change: bool
+    places: tuple[int, ...]
+
+
+class CopyStream(NamedTuple):
+    """What COPY FROM STDIN reads, or COPY TO STDOUT writes."""
+
+    is_read: bool
+    is_binary: bool
+    width: int
+
+
+class Statements:
+    """The statements of one session, one at a time. Methods raise the errors of the statements.
+
+    Several statements form an implicit transaction: one that is not `is_last` begins it, and commit() ends it. BEGIN
+    makes it an ordinary one."""
+
+    def __init__(self, session: Session) -> None:
+        self.session = session
+        self._sql: SqlSession = session.frontend("sql")
+        self.prepared: dict[str, PreparedStatement] = self._sql.prepared     # those of PREPARE, too
+        self.is_implicit = False
+
+    # ---------------------------------------------------------------- settings
+
+    def start_with(self, defaults: Mapping[str, str]) -> None:
+        """Sets the values that RESET returns to, for a client that converts text to its `encoding`."""
+        configuration = self._sql.configuration
+        configuration.converts_text = True
+        for name, value in defaults.items():
+            settings.set_value(self.session, name.lower(), value)
+            configuration.defaults[name.lower()] = settings.value_of(self.session, name.lower())
+
+    def setting(self, name: str) -> str:
+        return settings.value_of(self.session, name.lower())
+
+    @property
+    def encoding(self) -> str:
+        """Python's name of client_encoding."""
+        return CODECS[self.session.settings.get("client_encoding", "UTF8")]
+
+    @property
+    def temporary_folder(self) -> str | None:
+        return self.session.engine.store.options.temporary_folder
+
+    def context(self) -> AbstractContextManager[None]:
+        """Values are converted to text and back inside it: their forms depend on the time zone and the catalog."""
+        return self._sql.binding(self._sql.names())
+
+    # ---------------------------------------------------------------- describing
+
+    @staticmethod
+    def is_query(statement: Statement) -> bool:
+        return statement.kind == "SelectStmt" and not statement.is_select_into
+
+    def split(self, text: str) -> list[Statement]:
+        """The statements of a text. If there are several, their syntax is checked."""
+        statements = split(text)
+        if len(statements) > 1:
+            for statement in statements:
+                statement.require_syntax()
+        return statements
+
+    def type_of(self, oid: int) -> Type | None:
+        """The type that a client names by its id; None for 0 and `unknown`. UndefinedObject, FeatureNotSupported."""
+        if oid in (0, _UNKNOWN):
+            return None
+        if (row := TYPES.get(oid)) is not None:
+            type_ = type_named(TYPES[row.element or oid].name)
+            if type_ is None:
+                raise FeatureNotSupported(f"parameters of the type {row.shown} are not supported")
+            return array(type_) if row.element else type_
+        match self.session.catalog.get(oid):
+            case Enumeration() as enumeration:
+                return enumerated(enumeration)
+            case Composite() as composite:
+                return composed(composite)
+            case Domain() as domain:
+                return domain.type
+        raise UndefinedObject(f"type with OID {oid} does not exist")
+
+    def parameters(self, statement: Statement, declared: Sequence[Type | None] = ()) -> tuple[Type, ...]:
+        """The types of $1, $2, ...: as declared, or as the statement asks for them."""
+        self._require_usable(statement)
+        return descriptions.parameters_of(self._sql, statement, declared)
+
+    def describe(self, statement: Statement, parameters: tuple[Type, ...]) -> Description:
+        """The statement as it would run now. A repeated call costs little."""
+        self._require_usable(statement)
+        return descriptions.describe(self._sql, statement, parameters)
+
+    def _require_usable(self, statement: Statement) -> None:
+        if self.session.is_failed and _control(statement) not in ("end", "rollback to"):
+            raise TransactionAborted
+
+    # ---------------------------------------------------------------- running
+
+    def run_text(self, text: str, statement: Statement) -> Result:
+        """Runs a text without parameters that has just this statement."""
+        if "?" in text or ":" in text:
+            self._require_standard(statement)
+        return self._within(statement, lambda: self._sql.execute(text), is_last=True)
+
+    def run_part(self, text: str, statement: Statement, *, is_last: bool) -> Result:
+        """Runs one of the statements of a text without parameters."""
+        self._require_standard(statement)
+        self._sql.configuration.text = text
+        return self._within(statement, lambda: self._sql.run(statement), is_last=is_last)
+
+    @staticmethod
+    def _require_standard(statement: Statement) -> None:
+        if "$" not in statement.text and statement.word not in ("CREATE", "PREPARE") and statement.parameters:
+            raise SyntaxFailure("syntax error: parameters are written $1, $2, ... here, not ? or :name")
+
+    def run(self, description: Description, values: Sequence[Any], *, is_last: bool = True) -> Result:
+        """`values` must have exactly the described types, or be None."""
+        statement, bound, session = description.statement, description.bound, self.session
+        self._sql.configuration.text = statement.text
+
+        def work() -> Result:
+            if bound is not None and bound.fast is not None and session.only_executor is None:
+                result = bound.fast.run(session, [values[key] for key in bound.keys])    # type: ignore[call-overload]
+                if result is not None:
+                    return result
+            return self._sql.run(statement, descriptions.typed(description, values))
+
+        return self._within(statement, work, is_last=is_last)
+
+    def _within(self, statement: Statement, work: Callable[[], Result], *, is_last: bool) -> Result:
+        """Runs a statement in the transaction that it belongs to."""
+        session = self.session
+        if not self.is_implicit:
+            if not is_last and not session.in_transaction and not _control(statement):
+                self.begin()
+            return work()
+        control, (_, node) = _control(statement), part(statement.node)
+        if control == "begin":
+            settings.set_modes(session, node.get("options", []))
+            self.is_implicit = False
+            return Result(tag="BEGIN")
+        if control in ("savepoint", "rollback to") or (control == "end" and "chain" in node):
+            raise NoActiveTransaction(f"{statement.word} can only be used in transaction blocks")
+        if control == "end":
+            self.is_implicit = False
+            session.notices.append(warning("there is no transaction in progress", NoActiveTransaction.sqlstate))
+        return work()
+
+    def begin(self) -> None:
+        """Begins an implicit transaction, unless a transaction is open."""
+        if not self.session.in_transaction:
+            self.session.begin()
+            self.is_implicit = True
+
+    def commit(self) -> None:
+        """Commits the implicit transaction, if there is one."""
+        if self.is_implicit:
+            self.is_implicit = False
+            if self.session.in_transaction:
+                self.session.commit()
+
+    def fail(self) -> None:
+        """After any error: rolls back an implicit transaction, and leaves another one failed."""
+        if self.is_implicit:
+            self.is_implicit = False
+            self.session.rollback()
+        elif self.session.in_transaction:
+            self.session.is_failed = True
+
+    # ---------------------------------------------------------------- cursors and COPY
+
+    def open_cursor(self, name: str, description: Description, values: Sequence[Any]) -> Cursor | None:
+        """A cursor for the rest of the transaction, as DECLARE makes it. None: the statement is not a query."""
+        statement = description.statement
+        if not self.is_query(statement):
+            return None
+        self.begin()
+        return cursors.declare(self._sql, name, statement, descriptions.typed(description, values))
+
+    def cursor(self, name: str) -> Cursor | None:
+        cursor = self.session.cursors.get(name)
+        return cursor if isinstance(cursor, Cursor) else None
+
+    def fetches_binary(self, statement: Statement) -> bool:
+        """Whether a FETCH reads a BINARY cursor."""
+        cursor = self.cursor(part(statement.node)[1].get("portalname", ""))
+        return cursor is not None and cursor.is_binary
+
+    def copy_stream(self, statement: Statement) -> CopyStream | None:
+        """None: it is not COPY FROM STDIN or TO STDOUT. Raises what is wrong with its table, columns and options."""
+        if statement.word != "COPY":
+            return None
+        from phantomdb.frontends.sql.copy import stream_of
+        self._require_usable(statement)
+        stream = stream_of(self._sql, statement)
+        return None if stream is None else CopyStream(*stream)
+
+    def copy(self, statement: Statement, file: IO[bytes], *, is_last: bool = True) -> Result:
+        """Runs such a COPY with `file` as STDIN or STDOUT. A file with the method write_rows(rows) gets rows by it."""
+        return self._within(statement, lambda: self._sql.run(statement, [file]), is_last=is_last)
+
+    # ---------------------------------------------------------------- shortcuts
+
+    def shortcut(self, description: Description) -> Shortcut | None:
+        """It holds until the session's settings change."""
+        bound = description.bound
+        return None if bound is None else self._shortcut(bound.fast, bound.keys)
+
+    def text_shortcut(self, text: str) -> Shortcut | None:
+        """The same for a text that has just run, and for all that have its shape (lift()) and differ from it only in
+        the values of the constants at `places`, not in their classes."""
+        found = self._sql.known_by_shape(text)
+        return None if found is None else self._shortcut(*found)
+
+    def _shortcut(self, fast: FastStatement | None, places: Sequence[int | str]) -> Shortcut | None:
+        if self.session.only_executor is not None or fast is None or type(fast) not in (FastRead, FastChange):
+            return None
+        if isinstance(fast, FastRead) and isinstance(read := fast.read, RangeQuery):
+            fast = copy.copy(fast)
+            fast.read = read.few
+        return Shortcut(fast.run, isinstance(fast, FastChange), tuple(map(int, places)))
+
+
+def _control(statement: Statement) -> _Control:
+    """What a statement does to its transaction. "alone": it cannot run in one."""
+    kind, node = part(statement.node)
+    if kind == "TransactionStmt":
+        return _CONTROLS.get(node["kind"], "")
+    is_alone = node.get("target") == "DISCARD_ALL" if kind == "DiscardStmt" else "is_vacuumcmd" in node
+    return "alone" if is_alone else ""

@@ -1,0 +1,158 @@
+"""The server as a plug-in's conversation sees it: the Host of core/frontend_types.py."""
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from contextlib import suppress
+from typing import TYPE_CHECKING, Protocol, TypeVar
+
+from phantomdb.core.errors import NotLeader, PhantomError
+from phantomdb.core.query.cancellation import Cancellation
+from phantomdb.core.query.errors import StatementCancelled, UndefinedDatabase
+from phantomdb.server.admission.client import Kind
+from phantomdb.server.scram import Exchange
+
+if TYPE_CHECKING:
+    from phantomdb.core.frontend_types import RequestKind, Scram
+    from phantomdb.core.query.session import Session
+    from phantomdb.core.storage.term import Term
+    from phantomdb.server.admission.client import Client
+    from phantomdb.server.node.server_state import ServerState
+
+T = TypeVar("T")
+_KINDS = {"statement": Kind.STATEMENT, "transfer": Kind.TRANSFER, "control": Kind.CONTROL}
+_TERM_OVER = "the cluster's leader has changed, which ends all sessions; connect again"
+log = logging.getLogger("phantomdb.server")
+
+
+class Line(Protocol):
+    """The connection (wire_peer.py)."""
+
+    def send_when_read(self, data: bytes, running: Cancellation | None) -> None: ...
+    def wake(self) -> None: ...
+
+
+class NodeHost:
+    """Belongs to one connection, which has one session. That session ends with the term in which it began."""
+
+    def __init__(self, server: ServerState, client: Client, line: Line, *, is_encrypted: bool) -> None:
+        self._server, self._client, self._line = server, client, line
+        self.is_exposed = client.origin.is_far and not is_encrypted
+        self.file_bytes_max = server.admission.options.file_bytes_max
+        self.ending: PhantomError | None = None
+        self._keys, self._replica = server.admission.keys, server.database.store.replica
+        self._generation = -1                                # of the keys when the caller was last known
+        self._session: Session | None = None
+        self._running: Cancellation | None = None
+        self._term: Term | None = None
+        self._forget_term: Callable[[], object] = lambda: None
+
+    # ---------------------------------------------------------------- the login
+
+    @property
+    def needs_key(self) -> bool:
+        return self._client.needs_key
+
+    def scram(self, user: str) -> Exchange | None:
+        return Exchange() if self._keys.offers_scram(user) else None
+
+    def log_in(self, key: str | Scram | None, *databases: str) -> Session:
+        assert key is None or isinstance(key, str | Exchange)
+        caller = self._client.log_in(key)
+        self._require_node()
+        for name in databases:
+            session = self._server.database.session(name, user=caller.name, role=caller.role)
+            if session.permanent_catalog().database(name) is not None:
+                self._session = session
+                session.backend.cancel, session.backend.end = self.interrupt, self.end
+                return session
+        raise UndefinedDatabase(f'database "{databases[0]}" does not exist; every server has "main"')
+
+    def _require_node(self) -> None:
+        """Raises NotLeader if this node may not answer, or the session's term is over."""
+        if self._server.home is None:
+            return
+        if self._term is not None and self._term.is_over:
+            raise NotLeader(_TERM_OVER)
+        term = self._server.home.require()
+        if self._term is None and term is not None:
+            self._term, self._forget_term = term, term.watch(lambda: self.end(NotLeader(_TERM_OVER)))
+
+    # ---------------------------------------------------------------- requests
+
+    def run(self, route: str, work: Callable[[], T], kind: RequestKind = "statement") -> T:
+        session, client, generation = self._session, self._client, self._keys.generation
+        assert session is not None
+
+        def admitted() -> T:
+            self._generation = generation
+            self._require_node()
+            result = work()
+            try:
+                client.set_in_transaction(session.in_transaction)
+            except PhantomError:
+                session.rollback()
+                raise
+            return result
+
+        session.within = self._running = running = Cancellation()
+        if client.is_closed or self.ending is not None:      # interrupt() may have met the earlier cancellation
+            running.cancel()
+        try:
+            return client.run(route, admitted, running, _KINDS[kind], self._may_hold_locks)
+        except StatementCancelled:
+            if self.ending is None:
+                raise
+            raise self.ending from None
+        except PhantomError:
+            raise
+        except Exception:
+            log.exception("request", extra={"facts": {"protocol": client.protocol, "route": route}})
+            raise
+        finally:
+            session.within = self._running = None
+
+    def _may_hold_locks(self) -> bool:
+        return self._session is not None and (self._session.in_transaction or self._session.holds_state)
+
+    def settle(self) -> None:
+        """Called when a conversation has answered: a transaction may have ended outside of run()."""
+        if self._session is not None and not self._session.in_transaction:
+            self._client.set_in_transaction(False)
+
+    def may_answer_at_once(self) -> bool:
+        """Whether the caller's key is as it was at its last request, and this node has all commits."""
+        return self._generation == self._keys.generation and self.ending is None and (
+            self._replica is None or self._replica.strict_ts() > 0)
+
+    def begin(self) -> None:
+        assert self._session is not None
+        self._client.set_in_transaction(True)
+        try:
+            self._session.begin()
+        except BaseException:
+            self.settle()
+            raise
+
+    def send(self, data: bytes) -> None:
+        self._line.send_when_read(data, self._running)
+
+    def wake(self) -> None:
+        self._line.wake()
+
+    def interrupt(self) -> None:
+        if (running := self._running) is not None:
+            running.cancel()
+
+    def end(self, reason: PhantomError) -> None:
+        """Has the conversation ended with this error, as soon as its request has. Any thread may call this."""
+        self.ending = self.ending or reason
+        self.interrupt()
+        self.wake()
+
+    def close(self) -> None:
+        self._forget_term()
+        if self._session is not None:
+            with suppress(PhantomError):                     # the database is closed
+                self._session.close()
+        self._client.set_in_transaction(False)

@@ -1,0 +1,70 @@
+"""SCRAM-SHA-256 (RFC 5802 and 7677): a client proves that it has a key without sending it.
+
+The server must name the salt before it knows which key the client has. All keys therefore share one salt, and a proof
+is tried against each of them. That is safe because a key has 256 random bits: no table of guesses can contain it.
+"""
+from __future__ import annotations
+
+import base64
+import binascii
+import hashlib
+import hmac
+import re
+import secrets
+
+from phantomdb.protocol.errors import Unauthorized
+
+SALT, ITERATIONS = b"phantomdb.scram.", 4096
+_DIGEST_BYTES = 32
+# Channel binding is not offered, so a client may only say that it has none, or that the server seems to have none.
+_FIRST = re.compile(rb"([ny],,)(n=[^,]*,r=([\x21-\x2b\x2d-\x7e]+)(?:,.*)?)", re.DOTALL)
+_FINAL = re.compile(rb"(c=([^,]*),r=([^,]*)(?:,[^p][^,]*)*),p=([^,]*)")
+
+
+def verifier_of(key: str) -> bytes:
+    """What the server stores: StoredKey and ServerKey. Neither lets anybody log in."""
+    salted = hashlib.pbkdf2_hmac("sha256", key.encode(), SALT, ITERATIONS)
+    return hashlib.sha256(_signed(salted, b"Client Key")).digest() + _signed(salted, b"Server Key")
+
+
+def _signed(key: bytes, text: bytes) -> bytes:
+    return hmac.digest(key, text, "sha256")
+
+
+class Exchange:
+    """The server's side of one login. Its methods raise Unauthorized for a malformed message."""
+
+    def __init__(self) -> None:
+        self._header = self._nonce = self._said = self._proof = b""
+        self.signature = b""                                 # the server's last message, once a key has been proved
+
+    def challenge(self, first: bytes) -> bytes:
+        """The answer to the client's first message."""
+        if (match := _FIRST.fullmatch(first)) is None:
+            raise Unauthorized("malformed SCRAM message; channel binding is not supported")
+        self._header, self._nonce = match[1], match[3] + base64.b64encode(secrets.token_bytes(18))
+        answer = b"r=%s,s=%s,i=%d" % (self._nonce, base64.b64encode(SALT), ITERATIONS)
+        self._said = match[2] + b"," + answer
+        return answer
+
+    def respond(self, final: bytes) -> None:
+        """Takes the client's last message."""
+        match = _FINAL.fullmatch(final)
+        try:
+            proof = b"" if match is None else base64.b64decode(match[4], validate=True)
+        except binascii.Error:
+            proof = b""
+        if match is None or len(proof) != _DIGEST_BYTES or not self._nonce or (match[2], match[3]) != (
+                base64.b64encode(self._header), self._nonce):
+            raise Unauthorized("malformed SCRAM message")
+        self._said, self._proof = self._said + b"," + match[1], proof
+
+    def proves(self, verifier: bytes) -> bool:
+        """Whether the client has the key of this verifier."""
+        stored, server_key = verifier[:_DIGEST_BYTES], verifier[_DIGEST_BYTES:]
+        client_key = int.from_bytes(self._proof, "big") ^ int.from_bytes(_signed(stored, self._said), "big")
+        if not self._proof or not hmac.compare_digest(
+                hashlib.sha256(client_key.to_bytes(_DIGEST_BYTES, "big")).digest(), stored):
+            return False
+        self.signature = b"v=" + base64.b64encode(_signed(server_key, self._said))
+        return True
