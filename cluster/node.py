@@ -51,6 +51,9 @@ class Service(Protocol):
     def tick(self, there: set[int], now: float) -> None:
         """Every TICK_S. `there`: the other nodes that have been connected since the last tick."""
 
+    def work(self) -> None:
+        """In each pass, before the replicas take their turns: what it appends to their logs is sent at once."""
+
     def turn(self, now: float) -> None:
         """At the end of each pass, after what was committed has become visible."""
 
@@ -224,6 +227,8 @@ class Node:
             if is_due:
                 next_tick = time.monotonic() + TICK_S
                 self._tick()
+            if self._service:
+                self._service.work()
             self._turn()
             if self._service:
                 self._service.turn(time.monotonic())

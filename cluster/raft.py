@@ -387,6 +387,14 @@ class Raft(RaftState):
         else:
             self.send(AppendReply(self.replica, message.sender, self.term, self.committed), promise=True)
 
+    def learn_commit(self, term: int, index: int) -> bool:
+        """Take note that the leader of this term has committed an entry, whoever says so. Return whether this replica
+        has committed more by that."""
+        before = self.committed
+        if term <= self.term and not self.leading:
+            self._learn_commit(index)
+        return self.committed > before
+
     def _learn_commit(self, index: int) -> None:
         """The news of a commit may overtake its entries."""
         if index > self._leader_committed:

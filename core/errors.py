@@ -132,6 +132,13 @@ class CommitUnknown(PhantomError):
     advice = "no majority of the cluster has confirmed the commit in time; it may take effect yet, or not at all"
 
 
+class GroupUnavailable(PhantomError):
+    """Some rows of spread tables cannot be used now; nothing was done. Other rows are not affected."""
+
+    code, retry, sqlstate = "group_unavailable", True, "57P03"
+    advice = "a group of spread tables has no majority; see phantomdb cluster status"
+
+
 class NodeFolder(StorageError):
     code = "node_folder"
     advice = ("the folder belongs to a node of a cluster: ask its server, or look with read_only=True. Remove this "

@@ -1,0 +1,69 @@
+"""Requests to whichever node leads a group."""
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TypeVar
+
+from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.transactions.host import Host
+from phantomdb.cluster.transactions.requests import Elsewhere, Method, NoAnswer, Requests
+from phantomdb.cluster.transactions.tasks import Tasks
+from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError
+
+Q = TypeVar("Q")
+A = TypeVar("A")
+PATIENCE_S = 4.0                     # for a group without a leader: enough for two elections
+PAUSE_S = 0.01                       # after all its nodes have refused
+
+
+class Leaders:
+    def __init__(self, host: Host, tasks: Tasks, requests: Requests) -> None:
+        self._host, self._tasks, self._requests = host, tasks, requests
+
+    async def ask(self, group: int, method: Method[Q, A], request: Q) -> A:
+        """A handler says by NotLeader that it has done nothing, and another node is asked. If none leads in time, this
+        raises GroupUnavailable, or NotLeader for the root. Only a method that is not repeatable raises NoAnswer."""
+        host = self._host
+        node = guess = host.leader(group)
+        refused: set[int] = set()
+        deadline = 0.0
+        while True:
+            hint = 0
+            try:
+                if node:
+                    answer = await self._requests.ask(node, method, request)
+                    if node != guess:
+                        host.note_leader(group, node)
+                    return answer
+            except Elsewhere as refusal:
+                hint = refusal.node
+            except NotLeader:
+                pass
+            except NoAnswer:
+                if not method.is_repeatable:
+                    raise
+            refused.add(node)
+            deadline = deadline or host.now() + PATIENCE_S
+            if host.now() > deadline:
+                raise self.unavailable(group)
+            others = (hint, host.leader(group), *(() if group == ROOT else host.nodes(group)))
+            node = next((other for other in others if other and other not in refused), 0)
+            if not node:
+                await self._tasks.sleep(PAUSE_S)
+                refused.clear()
+                node = guess = host.leader(group)
+
+    def unavailable(self, group: int) -> PhantomError:
+        if group == ROOT:
+            return NotLeader("the nodes that can reach each other are not a majority of this cluster, or are just "
+                             "electing a leader")
+        nodes = self._host.nodes(group)
+        silent = [node for node in nodes if node != self._host.number and node not in self._requests.there]
+        return GroupUnavailable(
+            f"group {group} has no leader that answers, so its rows cannot be used now: it needs a majority of the "
+            f"nodes {_listed(nodes)}" + (f", and there is no connection to {_listed(silent)}" if silent else "")
+            + "; see phantomdb cluster status")
+
+
+def _listed(nodes: Iterable[int]) -> str:
+    return ", ".join(map(str, sorted(nodes)))

@@ -1,0 +1,212 @@
+"""The protocol in a running node: its loop drives the Agent, and other threads hand it their work."""
+from __future__ import annotations
+
+import os
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from math import inf
+from typing import Any, Protocol, TypeVar
+
+from phantomdb.cluster.members import FORMAT_OF_GROUPS, node_of
+from phantomdb.cluster.node import Node
+from phantomdb.cluster.replica import ROOT, LocalReplica
+from phantomdb.cluster.transactions.agent import Agent
+from phantomdb.cluster.transactions.requests import Handler, Method, NoAnswer, report
+from phantomdb.cluster.transactions.tasks import Future, Work
+from phantomdb.core import stopping
+from phantomdb.core.errors import NotLeader
+from phantomdb.core.storage.store import commit_clock_ts
+
+Q = TypeVar("Q")
+A = TypeVar("A")
+T = TypeVar("T")
+CHECK_S = 0.05                       # between the checks of a waiting thread whether it should stop
+THREADS_MAX = 32                     # for work that waits for a disk; more of it waits in line
+
+
+class Places(Protocol):
+    """Where the groups are."""
+
+    def numbers(self) -> Sequence[int]: ...
+    def nodes(self, group: int) -> Sequence[int]: ...
+    def leader(self, group: int) -> int: ...
+    def note_leader(self, group: int, node: int) -> None: ...
+
+
+class _NodeHost:
+    """Implements Host."""
+
+    def __init__(self, node: Node, places: Places | None) -> None:
+        self._node, self._places, self.number = node, places, node.number
+        self.threads = ThreadPoolExecutor(THREADS_MAX, "phantomdb-requests")
+        self.now = time.monotonic
+
+    @property
+    def replicas(self) -> Mapping[int, LocalReplica]:
+        return self._node.replicas
+
+    def groups(self) -> Sequence[int]:
+        return self._places.numbers() if self._places else ()
+
+    def nodes(self, group: int) -> Sequence[int]:
+        return self._node.raft.members.all if group == ROOT or not self._places else self._places.nodes(group)
+
+    def leader(self, group: int) -> int:
+        return node_of(self._node.raft.leader) if group == ROOT or not self._places else self._places.leader(group)
+
+    def note_leader(self, group: int, node: int) -> None:
+        if group != ROOT and self._places:
+            self._places.note_leader(group, node)
+
+    def send(self, node: int, frame: bytes) -> bool:
+        return self._node.raft.members.format >= FORMAT_OF_GROUPS and self._node.transport.send_request(node, frame)
+
+    def in_thread(self, work: Callable[[], T]) -> Future[T]:
+        future: Future[T] = Future()
+
+        def run() -> None:
+            try:
+                value = work()
+                self._node.post(lambda: future.set(value))
+            except Exception as error:  # noqa: BLE001    passed to the task that waits
+                self._node.post(lambda error=error: future.fail(error))      # type: ignore[misc]
+
+        self.threads.submit(run)
+        return future
+
+    def timestamp(self) -> int:
+        return commit_clock_ts()
+
+
+class Transactions:
+    """Create it before the node starts, and close it after the node has stopped. Any thread may call the methods of the
+    first part; `agent` and all that it has are for the loop."""
+
+    def __init__(self, node: Node, places: Places | None = None) -> None:
+        self._node = node
+        self._host = _NodeHost(node, places)
+        self.agent = Agent(self._host, int.from_bytes(os.urandom(7)))
+        self._submitted: deque[tuple[Work[Any], Callable[[Future[Any]], object]]] = deque()
+        self._is_awake = self._is_closed = False
+        node.attach(self)
+
+    def close(self) -> None:
+        self._is_closed = True
+        self._host.threads.shutdown(cancel_futures=True)
+        while self._submitted:
+            self._submitted.popleft()[0].close()
+        self.agent.tasks.close()
+
+    # ---- for any thread --------------------------------------------------------------------------
+
+    def serve(self, method: Method[Q, A], handler: Handler[Q, A]) -> None:
+        """The handler runs in the loop. To answer later it awaits a Future, which other threads complete by post()."""
+        self.agent.requests.serve(method, handler)
+
+    def serve_blocking(self, method: Method[Q, A], handler: Callable[[int, Q], A]) -> None:
+        """The handler runs in one of a few threads. It may wait for a disk, but not for other clients."""
+        async def in_thread(node: int, request: Q) -> A:
+            return await self._host.in_thread(lambda: handler(node, request))
+
+        self.serve(method, in_thread)
+
+    def on_lost(self, lost: Callable[[int], object]) -> None:
+        """Have the loop call this with each node whose connection has ended."""
+        self.agent.requests.on_lost.append(lost)
+
+    def post(self, call: Callable[[], object]) -> None:
+        """Have the loop call this. It must neither block nor raise."""
+        self._node.post(call)
+
+    def submit(self, work: Work[T], done: Callable[[Future[T]], object] = report) -> None:
+        """Have the loop begin the coroutine, after all that were submitted before, and call `done` at its end. This
+        takes no lock, so a finalizer may call it. `done` is not called if the node stops first."""
+        if self._is_closed:
+            work.close()
+            return
+        self._submitted.append((work, done))
+        if not self._is_awake:
+            self._is_awake = True
+            self._node.wake()
+
+    def wait(self, work: Work[T], timeout_s: float = inf, *, is_cancellable: bool = True) -> T:
+        """Run the coroutine in the loop, and return its result. Raises NoAnswer if the time is up or the node stops,
+        and whatever cancels the calling thread's statement; the coroutine then goes on."""
+        ends: list[Future[T]] = []
+        lock = threading.Lock()
+        lock.acquire()
+
+        def done(future: Future[T]) -> None:
+            ends.append(future)
+            lock.release()
+
+        self.submit(work, done)
+        if not lock.acquire(timeout=min(CHECK_S, timeout_s)):
+            deadline = time.monotonic() + timeout_s - CHECK_S
+            with stopping.waiting():                         # a group that is down must not hold up other statements
+                while not lock.acquire(timeout=CHECK_S):
+                    self._node.log.store.engine.check()      # closed, or in a child process, which has no loop
+                    if self._is_closed or self._node.failure is not None:
+                        raise NoAnswer("this node is stopping")
+                    if time.monotonic() > deadline:
+                        raise NoAnswer
+                    if is_cancellable:
+                        stopping.check()
+        return ends[0].result()
+
+    def ask(self, node: int, method: Method[Q, A], request: Q) -> A:
+        """See Requests."""
+        return self.wait(self.asking(node, method, request))
+
+    async def asking(self, node: int, method: Method[Q, A], request: Q) -> A:
+        """ask() for submit()."""
+        return await self.agent.requests.ask(node, method, request)
+
+    def ask_leader(self, group: int, method: Method[Q, A], request: Q) -> A:
+        """See Leaders."""
+        return self.wait(self.agent.leaders.ask(group, method, request))
+
+    def catch_up(self, timeout_s: float = inf) -> None:
+        """Take a tick: snapshots from now on see all that was acknowledged anywhere before. Raises NotLeader."""
+        if not self.is_current():
+            try:
+                self.wait(self.catching_up(), timeout_s)
+            except NoAnswer:
+                raise NotLeader("no leader has answered") from None
+
+    async def catching_up(self) -> None:
+        """catch_up() for submit()."""
+        await self.agent.ticks.take()
+
+    def is_current(self) -> bool:
+        """Whether catch_up() has nothing to do at this moment: this node leads the root, under its lease."""
+        return self._node.log.replica.strict_ts() != 0
+
+    # ---- for the loop: Service -------------------------------------------------------------------
+
+    def receive(self, sender: int, body: memoryview, _now: float) -> None:
+        try:
+            self.agent.requests.receive(sender, body)
+        except ValueError:
+            self._node.transport.refused += 1
+
+    def tick(self, there: set[int], _now: float) -> None:
+        self.agent.tick(there)
+
+    def work(self) -> None:
+        submitted, tasks = self._submitted, self.agent.tasks
+        self._is_awake = False                               # first: work that comes later wakes the loop again
+        while submitted:
+            work, done = submitted.popleft()
+            tasks.start(work).then(done)
+        tasks.run()
+
+    def turn(self, _now: float) -> None:
+        self.agent.turn()
+        for replica in self._node.replicas.values():
+            if replica.is_due and not replica.is_installing:
+                self._node.wake()
+                break

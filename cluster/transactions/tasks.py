@@ -1,0 +1,123 @@
+"""Coroutines for one thread, without a clock or a socket of their own, so that a simulation can run them.
+
+A coroutine awaits only a Future. Completing a future never runs its waiters at once: they run in Tasks.run(), so no
+code finds its state changed in the middle of a step.
+"""
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Coroutine, Generator
+from heapq import heappop, heappush
+from itertools import count
+from typing import Any, Generic, TypeVar
+
+T = TypeVar("T")
+Work = Coroutine[Any, Any, T]
+
+
+class Future(Generic[T]):
+    """A value or an error that comes later. The first one to come counts."""
+
+    __slots__ = ("_callbacks", "error", "is_done", "value")
+
+    value: T
+
+    def __init__(self) -> None:
+        self.is_done = False
+        self.error: Exception | None = None
+        self._callbacks: list[Callable[[Future[T]], object]] = []
+
+    def set(self, value: T) -> None:
+        if not self.is_done:
+            self.value = value
+            self._end()
+
+    def fail(self, error: Exception) -> None:
+        if not self.is_done:
+            self.error = error
+            self._end()
+
+    def _end(self) -> None:
+        self.is_done = True
+        callbacks, self._callbacks = self._callbacks, []
+        for callback in callbacks:
+            callback(self)
+
+    def then(self, callback: Callable[[Future[T]], object]) -> None:
+        """Have `callback` called when it is done, or at once if it is."""
+        if self.is_done:
+            callback(self)
+        else:
+            self._callbacks.append(callback)
+
+    def result(self) -> T:
+        if self.error is not None:
+            raise self.error
+        return self.value
+
+    def __await__(self) -> Generator[Future[T], None, T]:
+        if not self.is_done:
+            yield self
+        if self.error is not None:
+            raise self.error
+        return self.value
+
+
+class _Task(Future[T]):
+    __slots__ = ("ready", "work")
+
+    work: Work[T]
+    ready: deque[_Task[Any]]
+
+    def wake(self, _awaited: object) -> None:
+        self.ready.append(self)
+
+
+class Tasks:
+    """`clock` is monotonic. Times are kept as exactly as run() is called: at least at each tick of the node."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self.now = clock
+        self._ready: deque[_Task[Any]] = deque()
+        self._timers: list[tuple[float, int, Future[None]]] = []
+        self._numbers = count()
+
+    def start(self, work: Work[T]) -> Future[T]:
+        task: _Task[T] = _Task()
+        task.work, task.ready = work, self._ready
+        self._ready.append(task)
+        return task
+
+    def sleep(self, seconds: float) -> Future[None]:
+        future: Future[None] = Future()
+        heappush(self._timers, (self.now() + seconds, next(self._numbers), future))
+        return future
+
+    def within(self, seconds: float, future: Future[T]) -> Future[bool]:
+        """Whether `future` is done so soon."""
+        is_in_time: Future[bool] = Future()
+        future.then(lambda _: is_in_time.set(True))
+        self.sleep(seconds).then(lambda _: is_in_time.set(False))
+        return is_in_time
+
+    def run(self) -> None:
+        """Run all that can go on, until all wait."""
+        timers, ready = self._timers, self._ready
+        if timers:
+            now = self.now()
+            while timers and timers[0][0] <= now:
+                heappop(timers)[2].set(None)
+        while ready:
+            task = ready.popleft()
+            try:
+                task.work.send(None).then(task.wake)
+            except StopIteration as stop:
+                task.set(stop.value)
+            except Exception as error:  # noqa: BLE001    passed to whoever awaits the task
+                task.fail(error)
+
+    def close(self) -> None:
+        """Drop all work."""
+        while self._ready:
+            self._ready.popleft().work.close()
+        self._timers.clear()
