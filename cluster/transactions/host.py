@@ -44,8 +44,6 @@ class Host(Protocol):
     def leader(self, group: int) -> int:
         """The node that probably leads the group; 0: none is known."""
 
-    def note_leader(self, group: int, node: int) -> None: ...
-
     def send(self, node: int, frame: bytes) -> bool:
         """False: it was not sent. A frame may be lost, delayed or overtaken, but is never repeated."""
 

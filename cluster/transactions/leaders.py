@@ -19,12 +19,13 @@ PAUSE_S = 0.01                       # after all its nodes have refused
 class Leaders:
     def __init__(self, host: Host, tasks: Tasks, requests: Requests) -> None:
         self._host, self._tasks, self._requests = host, tasks, requests
+        self._found: dict[int, int] = {}                     # by group: the node that answered last
 
     async def ask(self, group: int, method: Method[Q, A], request: Q) -> A:
         """A handler says by NotLeader that it has done nothing, and another node is asked. If none leads in time, this
         raises GroupUnavailable, or NotLeader for the root. Only a method that is not repeatable raises NoAnswer."""
         host = self._host
-        node = guess = host.leader(group)
+        node = self._found.get(group) or host.leader(group)
         refused: set[int] = set()
         deadline = 0.0
         while True:
@@ -32,8 +33,7 @@ class Leaders:
             try:
                 if node:
                     answer = await self._requests.ask(node, method, request)
-                    if node != guess:
-                        host.note_leader(group, node)
+                    self._found[group] = node
                     return answer
             except Elsewhere as refusal:
                 hint = refusal.node
@@ -42,6 +42,7 @@ class Leaders:
             except NoAnswer:
                 if not method.is_repeatable:
                     raise
+            self._found.pop(group, None)
             refused.add(node)
             deadline = deadline or host.now() + PATIENCE_S
             if host.now() > deadline:
@@ -51,7 +52,7 @@ class Leaders:
             if not node:
                 await self._tasks.sleep(PAUSE_S)
                 refused.clear()
-                node = guess = host.leader(group)
+                node = host.leader(group)
 
     def unavailable(self, group: int) -> PhantomError:
         if group == ROOT:

@@ -236,7 +236,7 @@ def _error_of(failure: Failure) -> PhantomError:
     kinds = [PhantomError]
     for kind in kinds:                                       # a class comes before those that inherit its code
         if kind.code == failure.code:
-            error = kind.__new__(kind)
+            error = kind() if issubclass(kind, MemoryError) else kind.__new__(kind)
             PhantomError.__init__(error, failure.message, offset=failure.offset)
             if failure.sqlstate:
                 vars(error)["sqlstate"] = failure.sqlstate

@@ -33,7 +33,6 @@ class Places(Protocol):
     def numbers(self) -> Sequence[int]: ...
     def nodes(self, group: int) -> Sequence[int]: ...
     def leader(self, group: int) -> int: ...
-    def note_leader(self, group: int, node: int) -> None: ...
 
 
 class _NodeHost:
@@ -56,10 +55,6 @@ class _NodeHost:
 
     def leader(self, group: int) -> int:
         return node_of(self._node.raft.leader) if group == ROOT or not self._places else self._places.leader(group)
-
-    def note_leader(self, group: int, node: int) -> None:
-        if group != ROOT and self._places:
-            self._places.note_leader(group, node)
 
     def send(self, node: int, frame: bytes) -> bool:
         return self._node.raft.members.format >= FORMAT_OF_GROUPS and self._node.transport.send_request(node, frame)

@@ -24,6 +24,7 @@ from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Impossible
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
+from phantomdb.cluster.transactions.service import Transactions
 from phantomdb.cluster.transport import Transport
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, NotLeader, PhantomError
@@ -80,6 +81,7 @@ class Member:
             self.node.keep_keys(keys, self.gossip.save_keys)
         self._options = SharedOptions(served, self._tell_options)
         self._is_ending = threading.Event()
+        self.transactions = Transactions(self.node)
         self.comparison = Comparison(served, identity, self.node, self.gossip)
         self._fresh_at = float("-inf")                       # all commits before this time are readable here
         self._had_leader_at = time.monotonic()
@@ -112,6 +114,7 @@ class Member:
             if thread.ident is not None:                     # else start() has failed before it
                 thread.join()
         self.node.stop()
+        self.transactions.close()
 
     def _replace(self, arrival: IncomingCheckpoint) -> LocalStore:
         """Called in the node's thread when another node's database has arrived for this lagging node."""
