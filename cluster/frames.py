@@ -49,5 +49,6 @@ class Report(Struct, frozen=True, array_like=True):
     """What a node holds and leads. It tells all others every few seconds, and at once when it begins to lead."""
 
     sender: Number
+    map_version: Number
     replicas: Annotated[tuple[ReplicaReport, ...], Meta(max_length=TREES)]
     root_bytes: Number = 0

@@ -79,7 +79,6 @@ class Node:
         self.key_renewal: KeyRenewal | None = None
         self.there: set[int] = set()                         # the other nodes that were connected at the last tick
         self.on_report: Callable[[Report], object] = lambda _report: None
-        self.on_unknown_group: Callable[[], object] = lambda: None           # a message for a replica that is not here
         self._work = Work(self._fail)
         self.post, self.wake = self._work.post, self._work.wake
         self._lease_reads = lease_reads
@@ -241,8 +240,6 @@ class Node:
                 replica = self.replicas.get(message.group)
                 if replica and replica.raft.replica == message.message.to:
                     replica.step(message.message)
-                else:
-                    self.on_unknown_group()
             elif isinstance(message, Request):
                 if self._service:
                     self._service.receive(message.sender, message.body, time.monotonic())

@@ -16,6 +16,7 @@ from typing import NamedTuple
 FORMAT, CURRENT, LOCK, OPTIONS = "FORMAT", "CURRENT", "LOCK", "OPTIONS"
 # Used by nodes of a cluster: copies that come and go, and the progress of replacing the database by one.
 NODE = "NODE"                                          # written by cluster/identity.py
+GROUPS, GROUP_FOLDERS = "GROUPS", "groups"             # cluster/groups/folders.py
 ARRIVING, LEAVING, REPLACE = "arriving", "leaving", "REPLACE"
 MANIFEST_NAME = re.compile(r"MANIFEST-(\d{6,12})", re.ASCII)
 _NUMBERED = re.compile(r"(0\d{11})\.(table|values|log|run)", re.ASCII)

@@ -10,13 +10,17 @@ import typer
 from phantomdb.cli.exit_status import EXIT_FAILED
 
 PAUSE_S = 0.1
-nodes = typer.Typer(help="Look at a cluster's nodes, take one out, let another one lead.", no_args_is_help=True)
+nodes = typer.Typer(help="Look at a cluster's nodes, spread tables over them, take one out, let another one lead.",
+                    no_args_is_help=True)
 Url = Annotated[str, typer.Argument(metavar="URL", help="Any node: phantomdb://[KEY@]HOST:PORT, or HOST:PORT.")]
 PROBLEMS = {
     "catching_up": "takes no new commits yet: it is catching up",
     "went_back": "has lost commits, as if its folder was put back from a copy, and gets them again",
     "differs": "has other data than the majority; it serves nobody until it has a copy of theirs",
     "disagrees": "is among nodes whose data differs, and none has a majority: see phantomdb cluster verify"}
+REPLICA_MARKS = {"leader": "leads", "follower": "holds", "joining": "joins", "leaving": "leaves"}
+REPLICA_PROBLEMS = {"silent": "silent", "catching_up": "catches up", "lost": "lost", "differs": "differs"}
+PATIENCE_S = 60.0                        # for a leader, while tables are spread
 
 
 @nodes.command()
@@ -30,15 +34,63 @@ def status(
     if as_json:
         print_json(cluster)
         return
-    print_table("", ["node", "address", "role", "answers", "behind"], [
-        [str(node["node"]), node["address"] or "?", node["role"], _answers(node), _behind(node)]
-        for node in cluster["nodes"]])
+    spread = cluster.get("spread")                           # older servers have none
+    print_table("", ["node", "address", "role", "answers", "behind",
+                     *(["groups>", "leads>", "their bytes>", "requests/s>"] if spread else [])], [
+        [str(node["node"]), node["address"] or "?", node["role"], _answers(node), _behind(node),
+         *(_share(node["node"], spread) if spread else [])] for node in cluster["nodes"]])
     for node in cluster["nodes"]:
         if problem := PROBLEMS.get(node.get("problem")):     # older servers name none
             typer.echo(f"Node {node['node']} {problem}.")
     typer.echo(_verdict(cluster))
     if all((node["format"] or 0) > cluster["format"] for node in cluster["nodes"]):
         typer.echo(f"They use format {cluster['format']}, and all read a newer one: see phantomdb cluster finalize.")
+    if spread:
+        _print_groups(spread, [node["node"] for node in cluster["nodes"]])
+
+
+def _share(node: int, spread: dict[str, Any]) -> list[str]:
+    from phantomdb.cli.output import size
+
+    held = [replica for group in spread["groups"] for replica in group["replicas"] if replica["node"] == node]
+    return [str(len(held)), str(sum(replica["role"] == "leader" for replica in held)),
+            size(sum(replica["bytes"] or 0 for replica in held)),
+            f"{sum(replica['requests_per_s'] for replica in held):,.0f}"]
+
+
+def _print_groups(spread: dict[str, Any], members: list[int]) -> None:
+    from phantomdb.cli.output import print_table, size
+
+    numbers = sorted({*members, *(replica["node"] for group in spread["groups"] for replica in group["replicas"])})
+    rows = []
+    for group in spread["groups"]:
+        replicas = group["replicas"]
+        marks = {replica["node"]: REPLICA_PROBLEMS.get(replica["problem"]) or REPLICA_MARKS[replica["role"]]
+                 for replica in sorted(replicas, key=lambda replica: replica["role"] != "leaving")}
+        rows.append([str(group["group"]), size(max(replica["bytes"] or 0 for replica in replicas)),
+                     f"{sum(replica['requests_per_s'] for replica in replicas):,.0f}",
+                     *(marks.get(number, "") for number in numbers)])
+    typer.echo()
+    print_table("", ["group", "bytes>", "requests/s>", *(f"node {number}" for number in numbers)], rows)
+    typer.echo(_spread_verdict(spread))
+
+
+def _spread_verdict(spread: dict[str, Any]) -> str:
+    survives = spread["survives"]
+    if spread["phase"] != "spread":
+        return "The tables are being spread: phantomdb cluster spread shows how far that is."
+    if stopped := [str(group["group"]) for group in spread["groups"] if group["leader"] is None]:
+        return (f"No leader in group{'s' if len(stopped) > 1 else ''} {', '.join(stopped)}: the rows there are out of "
+                "reach until most of their nodes answer. All other rows go on.")
+    if survives is None or survives < 0:
+        return "Commits to spread tables wait."
+    if survives == 0:
+        return "Spread tables survive no further failure."
+    return f"Spread tables have {spread['copies']} replicas, and survive the failure of {_nodes(survives)}."
+
+
+def _nodes(count: int) -> str:
+    return f"{count} node{'s' if count > 1 else ''}"
 
 
 def _answers(node: dict[str, Any]) -> str:
@@ -57,7 +109,7 @@ def _verdict(cluster: dict[str, Any]) -> str:
     if survives is None:
         return "No leader: the nodes that reach each other are not a majority, or are just electing one."
     if survives > 0:
-        return f"Survives the failure of {survives} node{'s' if survives > 1 else ''}."
+        return f"Survives the failure of {_nodes(survives)}."
     if survives < 0:
         return "Commits wait: too few voters take them."
     if voters < 3:
@@ -65,6 +117,29 @@ def _verdict(cluster: dict[str, Any]) -> str:
     if all(node["is_alive"] for node in cluster["nodes"]):
         return "Survives no further failure until all have the data."
     return "Survives no further failure: start the nodes that do not answer, or replace them."
+
+
+@nodes.command()
+def spread(url: Url, replicas: Annotated[int | None, typer.Option(
+        metavar="3|5", help="Copies of each row: 3 survive the failure of one node, 5 of two.  [default: 3]",
+        show_default=False)] = None) -> None:
+    """Once: divide the tables that have PARTITION BY HASH among the nodes, now and in future.
+
+    The cluster finishes by itself, also if this command is interrupted; run it again to see how far it is."""
+    from phantomdb.cli.output import step_progress
+    from phantomdb.client.cluster import ask, nodes_at
+
+    problem = ""
+    with step_progress() as report:
+        while (progress := ask(nodes_at(url), "spread", replicas, timeout_s=PATIENCE_S))["phase"] != "spread":
+            report("making groups" if progress["phase"] == "founding" else f"moving {progress['table']}",
+                   progress["done"], progress["total"])
+            if progress["problem"] not in ("", problem):
+                problem = progress["problem"]
+                typer.echo(f"It waits, and tries again: {problem}", err=True)
+            time.sleep(PAUSE_S)
+    typer.echo(f"tables with PARTITION BY HASH are spread over {progress['groups']} groups of {progress['copies']} "
+               "replicas")
 
 
 @nodes.command()

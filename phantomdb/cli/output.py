@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from rich.console import Console
-from rich.progress import (BarColumn, DownloadColumn, Progress, ProgressColumn, TextColumn, TimeRemainingColumn,
-                           TransferSpeedColumn)
+from rich.progress import (BarColumn, DownloadColumn, MofNCompleteColumn, Progress, ProgressColumn, TextColumn,
+                           TimeRemainingColumn, TransferSpeedColumn)
 from rich.table import Table
 
 from phantomdb.cli.drawing import shown
@@ -126,6 +126,14 @@ def progress(label: str) -> Iterator[Report]:
             bar.update(task, description=f"{label} {what}", completed=done, total=total)
 
         yield report
+
+
+@contextmanager
+def step_progress() -> Iterator[Report]:
+    """Like progress(), for things that are counted."""
+    with _bar(TextColumn("{task.description}", markup=False), BarColumn(), MofNCompleteColumn()) as bar:
+        task = bar.add_task("", total=None)
+        yield lambda what, done, total: bar.update(task, description=shown(what), completed=done, total=total)
 
 
 class RowProgress:

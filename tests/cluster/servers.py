@@ -112,6 +112,20 @@ def eventually(what: Callable[[], Any], seconds: float = 120) -> Any:
         time.sleep(0.05)
 
 
+def spread(server: Server | Nearby, replicas: int | None = None) -> None:
+    """`cluster spread`, to its end."""
+    eventually(lambda: ask(nodes_at(server.address), "spread", replicas)["phase"] == "spread")
+    eventually(lambda: groups_are_whole(server))
+
+
+def groups_are_whole(server: Server | Nearby) -> bool:
+    """Whether each group has a leader and all its replicas, and nothing is under way."""
+    found = status(server)["spread"]
+    return all(group["leader"] and len(group["replicas"]) == found["copies"] and all(
+        replica["role"] in ("leader", "follower") and not replica["problem"] for replica in group["replicas"])
+        for group in found["groups"])
+
+
 def are_equal(server: Server | Nearby, count: int) -> bool:
     """Whether so many nodes vote and have all there is."""
     nodes = status(server)["nodes"]

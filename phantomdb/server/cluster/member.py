@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from phantomdb.cluster import members as formats
+from phantomdb.cluster.groups.folders import Folders
+from phantomdb.cluster.groups.keeper import Groups
 from phantomdb.cluster.identity import Identity, packed
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
@@ -37,6 +39,8 @@ from phantomdb.server.cluster import membership, status
 from phantomdb.server.cluster.comparison import Comparison
 from phantomdb.server.cluster.digest import digest
 from phantomdb.server.cluster.gossip import Gossip
+from phantomdb.server.cluster.groups import status as groups_status
+from phantomdb.server.cluster.groups.spreading import Spreading
 from phantomdb.server.cluster.options import SharedOptions
 from phantomdb.server.keys import FILE_NAME
 from phantomdb.server.node.gate import SECRET_FILE
@@ -73,8 +77,11 @@ class Member:
         if (used := store_log.sections()[-1].members.format) > formats.FORMAT:
             raise NewerFormat(f"the cluster uses format {used}, and this version reads {formats.FORMAT}: install the "
                               "version that the other nodes have")
+        folders = Folders(served.directory, identity.owner)
         transport = Transport(bytes.fromhex(identity.cluster), self._own.peer, None if keys is None else keys.all[0])
         self.node = Node(self.replica, store_log, transport, self._replace, lease_reads=lease_reads)
+        self.groups = Groups(self.node, folders, served.fail)
+        self._spreading = Spreading(self.groups, lambda _note: None)
         self._addresses_changed = threading.Event()
         self.gossip = Gossip(served, identity, self.node, self._addresses_changed.set)
         if keys is not None:
@@ -95,12 +102,16 @@ class Member:
         joined = [] if self._contacts is None else map(shown, self._contacts.servers.addresses)
         # The only voter elects itself at once. It asks first, or it would disturb nodes that are ahead of its folder.
         self.gossip.exchange([*joined, *self.gossip.others().values()], LOOK_S if self.needs_no_vote else 0)
-        if self._served.failure is not None:
-            self.gossip.close()
-            self.node.transport.close()
-            raise self._served.failure
+        try:
+            if self._served.failure is not None:
+                raise self._served.failure
+            self.groups.open()
+        except BaseException:
+            self.close()
+            raise
         self.node.start()
         self._connect()
+        self.groups.start()
         for thread in self._threads:
             thread.start()
         self._options.start(self._is_ending)
@@ -108,13 +119,15 @@ class Member:
     def close(self) -> None:
         self._is_ending.set()
         self.gossip.close()
-        if self.node.raft.leading and self.node.failure is None:
+        self.groups.stop()
+        if self.node.failure is None:
             self.node.hand_over(GOODBYE_S)                   # first: the threads may wait for a node that hangs
         for thread in self._threads:
             if thread.ident is not None:                     # else start() has failed before it
                 thread.join()
         self.node.stop()
         self.transactions.close()
+        self.groups.close()
 
     def _replace(self, arrival: IncomingCheckpoint) -> LocalStore:
         """Called in the node's thread when another node's database has arrived for this lagging node."""
@@ -277,6 +290,8 @@ class Member:
                 if self._addresses_changed.is_set():
                     self._connect()
                 self._resume_upkeep()
+                if self.node.root.is_leading:
+                    self._spreading.tick()
                 if now >= next_look:
                     next_look = now + LOOK_S
                     self._join_again()
@@ -322,7 +337,7 @@ class Member:
         questions: dict[str, Callable[..., Any]] = {
             "invite": self._invite, "join": self._join, "status": self._status,
             "remove": self._take_out, "transfer": self._hand_over, "finalize": self._finalize,
-            "moment": self._moment, "digest": self._digest, "renew": self._renew_keys}
+            "moment": self._moment, "digest": self._digest, "renew": self._renew_keys, "spread": self._spread}
         if what in OF_NODES:
             self._require_cluster(arguments[0])
             arguments = arguments[1:]
@@ -394,6 +409,7 @@ class Member:
 
     def _take_out(self, replica: int) -> None:
         self._lead()
+        groups_status.require_dispensable(self.groups, replica)
         deadline = self._change(partial(membership.remove, replica))
         while replica in self.node.raft.members.all:
             if time.monotonic() > deadline:
@@ -435,6 +451,11 @@ class Member:
             self._change(lambda raft, now: raft.change(raft.members.voters, raft.members.learners, now, format_))
         return format_
 
+    def _spread(self, copies: int | None) -> object:
+        self._lead()
+        self.require()
+        return msgspec.to_builtins(self._spreading.ask(copies))
+
     def _moment(self) -> int:
         """The current timestamp, at which all nodes then compute _digest()."""
         self._lead()
@@ -455,8 +476,10 @@ class Member:
 
     def seen(self) -> status.Status:
         """This node's view of the cluster."""
-        return self.node.call(partial(status.seen, self.identity, self.comparison.problems(),
+        seen = self.node.call(partial(status.seen, self.identity, self.comparison.problems(),
                                       self.comparison.compared_at))
+        seen.spread = groups_status.seen(self.groups, seen.survives)
+        return seen
 
 
 def _explained(failure: BaseException) -> BaseException:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Literal
 
 import msgspec
 
+from phantomdb.server.cluster.groups.status import Spread
 from phantomdb.server.cluster.membership import lag_ms
 
 if TYPE_CHECKING:
@@ -34,7 +35,8 @@ class Node(msgspec.Struct):
 
 
 class Status(msgspec.Struct):
-    """`survives`: how many more nodes may fail; null: nobody leads. A server that stands alone has no nodes."""
+    """`survives`: how many more nodes may fail; null: nobody leads. A server that stands alone has no nodes.
+    `spread`: null until `phantomdb cluster spread`."""
 
     cluster: str | None
     term: int
@@ -42,6 +44,7 @@ class Status(msgspec.Struct):
     survives: int | None
     format: int
     nodes: list[Node]
+    spread: Spread | None = None
 
 
 def seen(identity: Identity, problems: Mapping[int, Problem], compared_at: Mapping[int, float], raft: Raft, now: float

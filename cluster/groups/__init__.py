@@ -1,0 +1,9 @@
+"""The groups that hold spread tables: docs/cluster.md. Each is one more replicated store, on some of the nodes.
+
+    the root's leader   placement.py --> map.py, a row of the root
+    each node           the map --> keeper.py opens and removes replicas (folders.py, budgets.py) --> reports.py
+    a group's leader    the map --> steering.py changes members, and hands over
+
+So whoever wants a replica or a leader elsewhere changes the map, and nothing else. Each step follows from the map and
+from what is on disk, and whoever dies in the middle has a successor that goes on.
+"""

@@ -1,0 +1,95 @@
+"""The replicas of groups in a node's folder.
+
+    GROUPS                 JSON: for each group, the last replica that this node has made
+    groups/04.1000003/     the store of replica 1000003 of group 4
+
+A replica takes part only once GROUPS names it, and is never made twice: one that has lost its folder has forgotten its
+votes. So a folder that GROUPS does not name is a leftover, and a name without a folder is a replica that is gone.
+"""
+from __future__ import annotations
+
+import os
+import re
+import shutil
+from pathlib import Path
+
+import msgspec
+from msgspec import Struct
+
+from phantomdb.cluster.frames import GroupNumber
+from phantomdb.core.errors import CorruptionError, InvalidArgument
+from phantomdb.core.storage.file_names import CURRENT, GROUP_FOLDERS, GROUPS, REPLACE
+from phantomdb.core.storage.store_files import as_file_system
+
+REMOVED = ".removed"
+_NAME = re.compile(rf"\d\d\.\d+({re.escape(REMOVED)})?", re.ASCII)
+
+
+class Made(Struct, frozen=True):
+    replica: int
+    trees: int
+
+
+class _Record(Struct):
+    owner: str                           # of the node's identity
+    replicas: dict[GroupNumber, Made]
+
+
+class Folders:
+    """For one thread at a time. Raises CorruptionError, or InvalidArgument if the groups are another node's."""
+
+    def __init__(self, directory: str, owner: str) -> None:
+        self._file, self._folder = Path(directory, GROUPS), Path(directory, GROUP_FOLDERS)
+        self._files, self._owner = as_file_system(None), owner
+        try:
+            record = msgspec.json.decode(self._file.read_bytes(), type=_Record)
+        except FileNotFoundError:
+            if self._names():
+                raise CorruptionError(f"{GROUPS} is not there, but groups are", path=str(self._file)) from None
+            record = _Record(owner, {})
+        except msgspec.DecodeError as error:
+            raise CorruptionError(f"the list of groups cannot be read: {error}", path=str(self._file)) from None
+        if record.owner != owner:
+            raise InvalidArgument(f"{self._folder} has the groups of another node: join with a new, empty folder")
+        self.made = record.replicas                          # replaced as a whole, so any thread may read it
+
+    def path(self, group: int, replica: int) -> str:
+        return str(self._folder / f"{group:02d}.{replica}")
+
+    def present(self) -> dict[int, Made]:
+        """The replicas whose folders are there."""
+        return {group: made for group, made in self.made.items()
+                if any(Path(self.path(group, made.replica), name).exists() for name in (CURRENT, REPLACE))}
+
+    def prepare(self, group: int, replica: int) -> str:
+        """The path for a new replica's store; call note() once that is on disk."""
+        if not self._folder.exists():
+            self._write(self.made)
+            self._folder.mkdir()
+            self._files.sync_dir(str(self._folder.parent))
+        self.remove(group, replica)
+        return self.path(group, replica)
+
+    def note(self, group: int, made: Made) -> None:
+        self._write(self.made | {group: made})
+
+    def remove(self, group: int, replica: int) -> None:
+        """A crash leaves the whole store or none."""
+        path = self.path(group, replica)
+        if os.path.exists(path):
+            shutil.rmtree(path + REMOVED, ignore_errors=True)
+            os.rename(path, path + REMOVED)
+            self._files.sync_dir(str(self._folder))
+            shutil.rmtree(path + REMOVED, ignore_errors=True)
+
+    def remove_leftovers(self) -> None:
+        named = {os.path.basename(self.path(group, made.replica)) for group, made in self.made.items()}
+        for name in {*self._names()} - named:
+            shutil.rmtree(self._folder / name, ignore_errors=True)
+
+    def _names(self) -> list[str]:
+        return [*filter(_NAME.fullmatch, os.listdir(self._folder))] if self._folder.exists() else []
+
+    def _write(self, replicas: dict[int, Made]) -> None:
+        self._files.write_file_atomically(str(self._file), msgspec.json.encode(_Record(self._owner, replicas)))
+        self.made = replicas

@@ -1,0 +1,252 @@
+"""The groups of one node. A thread keeps its replicas as the map says, steers the groups that it leads, and reports."""
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING
+
+from phantomdb.cluster.frames import ReplicaReport, Report
+from phantomdb.cluster.groups import map as maps
+from phantomdb.cluster.groups import placement, steering, stores
+from phantomdb.cluster.groups.folders import Folders, Made
+from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
+from phantomdb.cluster.groups.reports import Reports
+from phantomdb.cluster.leader import ChangeRefused
+from phantomdb.cluster.log import LogFull
+from phantomdb.cluster.members import node_of
+from phantomdb.cluster.node import QUIET_S, Node, begin_group
+from phantomdb.cluster.replica import ROOT, LocalReplica
+from phantomdb.cluster.store_log import StoreLog
+from phantomdb.core.errors import PhantomError, StorageError
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
+    from phantomdb.core.storage.store import LocalStore
+
+BUSY_S = 0.2                             # between turns while something is under way
+PAUSE_S = 0.02                           # at least, between two turns
+STAY_S = 3.0                             # a leader keeps a group so long: its predecessor may be about to stop
+log = logging.getLogger("phantomdb.cluster")
+
+
+class Groups:
+    """Its life: open(), the node's start(), start(), stop(), the node's stop(), close(). `failed` gets an error
+    after which the node cannot go on."""
+
+    def __init__(self, node: Node, folders: Folders, failed: Callable[[BaseException], object]) -> None:
+        self.node, self.folders, self._failed = node, folders, failed
+        self.reports = Reports(node)
+        self.map = GroupMap()
+        self._stored: bytes | None = None
+        self._mutex = threading.Lock()                       # guards changes of these two
+        self._announced = 0                                  # the newest version of the map that any node has named
+        self._stays_until: dict[int, float] = {}             # by group
+        self._missing: dict[int, Made] = {}                  # replicas that the map names, and whose folders are gone
+        self._bytes: dict[int, int] = {}
+        self._counted: dict[int, tuple[float, int, float]] = {}      # by group: (when, requests, their rate before)
+        self._is_due, self._is_ending = threading.Event(), threading.Event()
+        self._thread = threading.Thread(target=self._keep, name="phantomdb-groups", daemon=True)
+        node.on_report = self._hear
+        node.watch(self._leadership_changed)
+
+    def open(self) -> None:
+        """Open the replicas that are in the folder: they need neither the map nor the root's leader."""
+        self.folders.remove_leftovers()
+        for group, made in self.folders.present().items():
+            self._run(group, made, stores.open_store(self.folders.path(group, made.replica), self.node.log.store))
+
+    def start(self) -> None:
+        self._thread.start()
+
+    def stop(self) -> None:
+        self._is_ending.set()
+        self._is_due.set()
+        if self._thread.ident is not None:
+            self._thread.join()
+
+    def close(self) -> None:
+        for replica in self.held():
+            replica.store.close()
+
+    # ---- for any thread --------------------------------------------------------------------------
+
+    def refresh(self) -> GroupMap:
+        """The map as far as this node's replica of the root has come; `map` may be a moment older."""
+        with suppress(PhantomError):                         # the root is being replaced
+            data = maps.stored(self.node.log.store)
+            if data != self._stored:
+                found = maps.decode(data)
+                with self._mutex:
+                    if found.version > self.map.version:
+                        self.map, self._stored = found, data
+                self._is_due.set()
+        return self.map
+
+    def change(self, changed: GroupMap) -> GroupMap:
+        """For the root's leader: commit a map that was made from the newest. Raises the errors of map.write()."""
+        maps.write(self.node.log.store, changed)
+        return self.refresh()
+
+    def held(self) -> list[LocalReplica]:
+        return [replica for group, replica in self.node.replicas.items() if group != ROOT]
+
+    def replica(self, group: int) -> LocalReplica | None:
+        return self.node.replicas.get(group)
+
+    def nodes(self, group: int) -> tuple[int, ...]:
+        """Where the group's leader may be."""
+        if group == ROOT:
+            return self.node.raft.members.voting
+        known = self.map.by_number.get(group) or self.refresh().by_number.get(group)
+        return known.nodes if known else ()
+
+    def leader(self, group: int) -> int:
+        """The node that leads the group, as far as this one knows; 0: none."""
+        replica = self.replica(group)
+        if replica is not None and (replica.raft.leader or group == ROOT):
+            return node_of(replica.raft.leader)
+        report = self.reports.of_leaders().get(group)
+        return node_of(report.replica) if report else 0
+
+    # ---- in the loop -----------------------------------------------------------------------------
+
+    def _hear(self, report: Report) -> None:
+        self.reports.note(report)
+        if report.map_version > self.map.version:
+            self._announced = max(self._announced, report.map_version)
+            self._is_due.set()
+
+    def _leadership_changed(self, replica: LocalReplica) -> None:
+        if replica.group != ROOT:
+            self._stays_until[replica.group] = time.monotonic() + STAY_S
+            self.node.post(self._report)
+        self._is_due.set()
+
+    def _report(self) -> None:
+        held = {replica.group: replica for replica in self.held()}
+        replicas = [self._report_of(replica) for replica in held.values()]
+        replicas += [ReplicaReport(group, made.replica, is_lost=True) for group, made in self._missing.items()
+                     if group not in held]
+        report = Report(self.node.number, self.map.version, tuple(replicas), self._bytes.get(ROOT, 0))
+        self.reports.note(report)
+        self.node.transport.send_report(report)
+
+    def _report_of(self, replica: LocalReplica) -> ReplicaReport:
+        raft, now = replica.raft, time.monotonic()
+        counted, requests, rate = self._counted.get(replica.group) or (now - QUIET_S, replica.requests, 0.0)
+        if now - counted >= QUIET_S / 2:
+            rate = max(0, replica.requests - requests) / (now - counted)
+            self._counted[replica.group] = now, replica.requests, rate
+        return ReplicaReport(
+            replica.group, raft.replica, False, raft.term, self._bytes.get(replica.group, 0), replica.requests, rate,
+            members=raft.term_index.members_at(raft.committed) if replica.is_leading else None,
+            current=steering.current(raft))
+
+    # ---- the thread ------------------------------------------------------------------------------
+
+    def _keep(self) -> None:
+        try:
+            while not self._is_ending.wait(PAUSE_S if self._is_due.is_set() else 0):
+                self._is_due.clear()
+                is_busy = self._turn()
+                # In step with the heartbeats of quiet groups, so that an idle node wakes once for both.
+                self._is_due.wait(BUSY_S if is_busy else QUIET_S - time.monotonic() % QUIET_S)
+        except BaseException as error:  # noqa: BLE001    nobody else would see it
+            self._failed(error)
+
+    def _turn(self) -> bool:
+        """Return whether something is under way."""
+        known = self.refresh()
+        for group in known.groups:
+            try:
+                self._hold(group)
+                self._steer(group)
+            except StorageError as error:                    # a full disk, say
+                log.warning("cluster", extra={"facts": {"group": group.number, "cannot_be_held": str(error)}})
+                self._is_ending.wait(QUIET_S)
+            except (ChangeRefused, LogFull, PhantomError, TimeoutError):     # the next turn tries again
+                pass
+        if known.groups or self.held():
+            self._look_after_stores()
+            self.node.post(self._report)
+        if known.groups and self.node.root.is_leading:
+            with suppress(PhantomError):
+                self._mend(known)
+        return (self._announced > known.version or (bool(known.groups) and known.phase == "founding")
+                or any(replica.raft.members.learners for replica in self.held())
+                or any(group.leaving for group in known.groups))
+
+    def _hold(self, group: Group) -> None:
+        """Remove the replica that the group no longer has, and make the one that it should have here."""
+        replica, made = self.replica(group.number), self.folders.made.get(group.number)
+        if replica is not None:
+            number = replica.raft.replica
+            if not replica.raft.is_gone and (number in group.replicas + group.leaving
+                                             or group.serial < serial_of(replica.raft.members.newest_id)
+                                             or group.serial < serial_of(number)):
+                return
+            self.node.remove(replica)
+            replica.store.close()
+            self.folders.remove(group.number, number)
+            log.info("cluster", extra={"facts": {"node": self.node.number, "group": group.number, "is": "removed"}})
+        wanted = max((number for number in group.replicas if node_of(number) == self.node.number), default=0)
+        if wanted > (made.replica if made else 0):
+            self._make(group, Made(wanted, group.trees))
+        elif made and wanted == made.replica:
+            self._missing = self._missing | {group.number: made}
+
+    def _make(self, group: Group, made: Made) -> None:
+        store = stores.open_store(self.folders.prepare(group.number, made.replica), self.node.log.store, create=True)
+        try:
+            if made.replica in group.founders:
+                begin_group(StoreLog(store), *group.founders)
+            self.folders.note(group.number, made)
+        except BaseException:
+            store.close()
+            raise
+        self.folders.remove_leftovers()
+        self._run(group.number, made, store)
+
+    def _run(self, group: int, made: Made, store: LocalStore) -> None:
+        def replace(arrival: IncomingCheckpoint) -> LocalStore:
+            nonlocal store
+            store.close()
+            arrival.install(store)
+            store = stores.open_store(store.directory, self.node.log.store)
+            log.info("cluster", extra={"facts": {"node": self.node.number, "group": group,
+                                                 "is": "up to date by another node's tables"}})
+            return store
+
+        self.node.add(group, made.replica, StoreLog(store), replace)
+
+    def _steer(self, group: Group) -> None:
+        replica = self.replica(group.number)
+        if replica is None or not replica.is_leading:
+            return
+        if not steering.is_settled(group, replica.raft.members):
+            replica.call(partial(steering.change_members, group))
+        may_leave = self.map.phase == "founding" or time.monotonic() > self._stays_until.get(group.number, 0)
+        if group.leader != self.node.number and may_leave and replica.call(partial(steering.hand_over, group)):
+            self._stays_until[group.number] = time.monotonic() + 4 * STAY_S  # commits wait during each attempt
+
+    def _look_after_stores(self) -> None:
+        shared = stores.shared_options(self.node.log.store)
+        for replica in self.node.replicas.values():
+            store = replica.store
+            with suppress(PhantomError):                     # it is being replaced
+                self._bytes[replica.group] = stores.bytes_of(store)
+            if stores.shared_options(store) != shared and replica.group != ROOT:
+                store.options = store.options.with_values(shared)
+
+    def _mend(self, known: GroupMap) -> None:
+        raft, lost = self.node.raft, self.reports.lost()
+        members = {group: report.members for group, report in self.reports.of_leaders().items() if report.members}
+        mended = placement.mended(
+            known, members, lambda group, replica: raft.has_removed(node_of(replica)) or (group, replica) in lost,
+            [node for node in self.reports.recent() if node in raft.members.all])
+        if mended != known:
+            self.change(mended)

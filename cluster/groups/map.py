@@ -1,0 +1,106 @@
+"""The map: which group owns which trees, and where its replicas should be. It is one row of the root, in JSON."""
+from __future__ import annotations
+
+from functools import cached_property
+from typing import TYPE_CHECKING, Literal
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from phantomdb.cluster.frames import TREES, GroupNumber
+from phantomdb.cluster.members import SERIAL_STEP, node_of
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core.errors import CorruptionError, RetryableConflict
+
+if TYPE_CHECKING:
+    from phantomdb.core.storage.store import LocalStore
+
+PREFIX, KEY = 0x6D, b"map"               # b"m"
+Phase = Literal["founding", "rewriting", "spread"]
+
+
+class Group(Struct, frozen=True):
+    """`replicas` is the aim; the group's own log says who its members are."""
+
+    number: GroupNumber                  # its first tree
+    trees: int
+    replicas: tuple[int, ...]            # members.py says how a number names its node
+    leader: int                          # the node that should lead it
+    founders: tuple[int, ...] = ()       # the replicas that begin with its first entry; all others begin empty
+    leaving: tuple[int, ...] = ()        # former replicas, which stay until the group has committed their removal
+    serial: int = 1                      # the highest of any replica that it has had
+
+    @property
+    def nodes(self) -> tuple[int, ...]:
+        """Where a replica is, or is about to be."""
+        return tuple(dict.fromkeys(map(node_of, self.replicas + self.leaving)))
+
+    def with_replica_on(self, node: int) -> Group:
+        serial = self.serial + 1
+        return replace(self, replicas=(*self.replicas, serial * SERIAL_STEP + node), serial=serial)
+
+    def without(self, replica: int) -> Group:
+        return replace(self, replicas=tuple(other for other in self.replicas if other != replica),
+                       leaving=(*self.leaving, replica))
+
+
+class GroupMap(Struct, frozen=True, dict=True):
+    """Without groups until `cluster spread`. `phase`: the groups elect their first leaders; then the tables that were
+    declared before move into them; then all is done."""
+
+    version: int = 0
+    copies: int = 0                      # the replicas that each group should have
+    phase: Phase = "founding"
+    groups: tuple[Group, ...] = ()       # in order of their trees
+
+    def __post_init__(self) -> None:
+        if self.groups and [tree for group in self.groups
+                            for tree in range(group.number, group.number + min(group.trees, TREES))] != [*range(TREES)]:
+            raise ValueError("each tree must have one group")
+
+    @cached_property
+    def owners(self) -> tuple[int, ...]:
+        """The group's number for each tree."""
+        return tuple(group.number for group in self.groups for _ in range(group.trees))
+
+    @cached_property
+    def by_number(self) -> dict[int, Group]:
+        return {group.number: group for group in self.groups}
+
+    def with_group(self, changed: Group) -> GroupMap:
+        return replace(self, groups=tuple(changed if group.number == changed.number else group
+                                          for group in self.groups))
+
+
+def serial_of(replica: int) -> int:
+    return replica // SERIAL_STEP
+
+
+def decode(data: bytes | None) -> GroupMap:
+    """Raises CorruptionError."""
+    try:
+        return GroupMap() if data is None else msgspec.json.decode(data, type=GroupMap)
+    except msgspec.DecodeError as error:
+        raise CorruptionError(f"the map of the cluster's groups cannot be read: {error}") from None
+
+
+def stored(root: LocalStore) -> bytes | None:
+    """As far as this replica of the root has come."""
+    with KeySpace(root.engine, PREFIX).snapshot_at(root.engine.visible_timestamp) as snapshot:
+        return snapshot.get(KEY)
+
+
+def write(root: LocalStore, changed: GroupMap) -> None:
+    """Commit a changed map as the next version. Raises RetryableConflict if it was not made from the newest one, and
+    the errors of a commit."""
+    transaction = TransactionCore(root.engine, True, 0, root.transaction_bytes)
+    try:
+        keys = TransactionKeySpace(transaction, PREFIX)
+        if decode(keys.get(KEY)).version != changed.version:
+            raise RetryableConflict("the map of the groups has changed meanwhile")
+        keys.put(KEY, msgspec.json.encode(replace(changed, version=changed.version + 1)))
+        transaction.commit()
+    finally:
+        transaction.rollback()

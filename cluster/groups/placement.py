@@ -1,0 +1,78 @@
+"""Where replicas and leaders should be. These functions only compute maps; the root's leader commits them."""
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection, Mapping, Sequence
+
+from msgspec.structs import replace
+
+from phantomdb.cluster.frames import TREES
+from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
+from phantomdb.cluster.members import SERIAL_STEP, Members, node_of
+
+COPIES = (3, 5)
+
+
+def first_map(nodes: Sequence[int], copies: int) -> GroupMap:
+    """As many groups as the next power of two, dealt out in turn. The last nodes get the least."""
+    count = min(TREES, 1 << (len(nodes) - 1).bit_length())
+    places = [[nodes[(group * copies + copy) % len(nodes)] for copy in range(copies)] for group in range(count)]
+    groups = []
+    for index, (place, leader) in enumerate(zip(places, even_leaders(places, nodes), strict=True)):
+        replicas = tuple(sorted(SERIAL_STEP + node for node in place))
+        groups.append(Group(index * (TREES // count), TREES // count, replicas, leader, founders=replicas))
+    return GroupMap(copies=copies, groups=tuple(groups))
+
+
+def even_leaders(places: Sequence[Collection[int]], nodes: Sequence[int]) -> list[int]:
+    """One node of each place, so that none leads more than it must: a matching, to which the nodes take turns in adding
+    a group by an augmenting path."""
+    leaders = [0] * len(places)
+
+    def takes_one(node: int, seen: set[int]) -> bool:
+        for group in sorted(range(len(places)), key=lambda group: leaders[group] != 0):
+            if node in places[group] and leaders[group] != node and group not in seen:
+                seen.add(group)
+                if not leaders[group] or takes_one(leaders[group], seen):
+                    leaders[group] = node
+                    return True
+        return False
+
+    while nodes := [node for node in nodes if takes_one(node, set())]:
+        pass
+    return leaders
+
+
+def mended(before: GroupMap, members: Mapping[int, Members], is_lost: Callable[[int, int], bool],
+           ready: Collection[int]) -> GroupMap:
+    """The map after what has happened: finished changes are closed, and replicas that are lost for good get successors
+    on the `ready` nodes that hold least. `members`: the committed ones of each group that has a leader; other groups
+    can change nothing. `is_lost` takes a group's number and a replica's."""
+    after = before
+    for group in before.groups:
+        if group.number not in members:
+            continue
+        group = _following(group, members[group.number])
+        lost = [replica for replica in group.replicas
+                if is_lost(group.number, replica) or members[group.number].is_gone(replica)]
+        if len(lost) == len(group.replicas):                 # its leader is being removed; the next one tells more
+            continue
+        for replica in lost:
+            group = group.without(replica)
+        held = Counter(node_of(replica) for other in after.groups if other.number != group.number
+                       for replica in other.replicas)
+        taken = {node_of(replica) for replica in group.replicas + group.leaving if not is_lost(group.number, replica)}
+        for node in sorted({*ready} - taken, key=lambda node: (held[node], node))[
+                :max(0, before.copies - len(group.replicas))]:
+            group = group.with_replica_on(node)
+        if group.leader not in map(node_of, group.replicas):
+            led = Counter(other.leader for other in after.groups)
+            group = replace(group, leader=min(map(node_of, group.replicas), key=lambda node: (led[node], node)))
+        after = after.with_group(group)
+    return after
+
+
+def _following(group: Group, members: Members) -> Group:
+    if serial_of(members.newest_id) > group.serial:          # after `cluster recover`
+        return replace(group, replicas=members.voters, leaving=(), founders=(), serial=serial_of(members.newest_id))
+    return replace(group, leaving=tuple(replica for replica in group.leaving if replica in members.all))

@@ -1,0 +1,57 @@
+"""How a group's leader brings its members and its leadership to what the map says, one step at a time.
+
+    a new replica joins as a learner --> it has caught up --> the voters change jointly --> the old ones are gone
+
+The functions run in the node's loop: see LocalReplica.call(). They raise ChangeRefused, and are called again later.
+"""
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from phantomdb.cluster.groups.map import Group, serial_of
+from phantomdb.cluster.members import Members, node_of
+from phantomdb.core.storage.timestamps import LOGICAL_BITS
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.raft import Raft
+
+LAG_MS_MAX = 1000                        # the lag up to which a replica may take over a duty
+
+
+def is_settled(group: Group, members: Members) -> bool:
+    return {*members.voters} == {*group.replicas} == {*members.all}
+
+
+def current(raft: Raft) -> tuple[int, ...]:
+    """The replicas that take this leader's new entries, itself included."""
+    leading = raft.leading
+    if leading is None:
+        return ()
+    return raft.replica, *(replica for replica, peer in leading.peers.items()
+                           if peer.streaming and not peer.is_lost and peer.match >= leading.first)
+
+
+def _has_caught_up(raft: Raft, replica: int) -> bool:
+    if raft.leading is None or replica == raft.replica or replica not in current(raft):
+        return False
+    return (raft.term_index.newest.last - raft.leading.peers[replica].match) >> LOGICAL_BITS <= LAG_MS_MAX
+
+
+def change_members(group: Group, raft: Raft, now: float) -> None:
+    members = raft.members
+    if members.outgoing or group.serial < serial_of(members.newest_id):      # this node's map is an old one
+        return
+    learners = tuple(sorted({*group.replicas} - {*members.voters}))
+    if learners != tuple(sorted(members.learners)):
+        raft.change(members.voters, learners, now)
+    elif not is_settled(group, members) and all(_has_caught_up(raft, replica) for replica in learners):
+        raft.change(tuple(sorted(group.replicas)), (), now)
+
+
+def hand_over(group: Group, raft: Raft, now: float) -> bool:
+    """To the node that should lead, if that can take over at once. Return whether it has begun."""
+    for replica in raft.members.voters:
+        if node_of(replica) == group.leader and _has_caught_up(raft, replica):
+            raft.transfer(replica, now)
+            return True
+    return False

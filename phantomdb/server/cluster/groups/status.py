@@ -1,0 +1,101 @@
+"""The groups of spread tables, as their nodes have reported them."""
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Literal
+
+from msgspec import Struct
+
+from phantomdb.cluster.groups.map import Phase
+from phantomdb.cluster.members import node_of
+from phantomdb.core.errors import InvalidArgument
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.frames import ReplicaReport
+    from phantomdb.cluster.groups.keeper import Groups
+    from phantomdb.cluster.groups.map import Group
+
+ReplicaProblem = Literal["silent", "catching_up", "lost", "differs"]
+
+
+class ReplicaStatus(Struct):
+    """`role`: joining, it copies the data and does not vote yet; leaving, it goes when its successor votes. `bytes` and
+    `requests` (since its node started) are the last that were reported. `problem`: silent, its node does not answer;
+    catching_up, it takes no new commits yet; lost, its folder is gone; differs, its data is not the others'."""
+
+    node: int
+    role: Literal["leader", "follower", "joining", "leaving"]
+    bytes: int | None
+    requests: int
+    requests_per_s: float
+    problem: ReplicaProblem | None
+
+
+class GroupStatus(Struct):
+    """`group`: the first of its `trees`. `survives`: how many more of its nodes may fail; null: it has no leader."""
+
+    group: int
+    trees: int
+    leader: int | None
+    survives: int | None
+    replicas: list[ReplicaStatus]
+
+
+class Spread(Struct):
+    """`survives`: how many more nodes may fail before some rows of spread tables stop; null: some have stopped."""
+
+    phase: Phase
+    copies: int
+    survives: int | None
+    groups: list[GroupStatus]
+
+
+def seen(groups: Groups, root_survives: int | None) -> Spread | None:
+    """None: the cluster is not spread."""
+    known, reports = groups.map, groups.reports
+    if not known.groups:
+        return None
+    replicas = {(one.group, one.replica): one for report in reports.last().values() for one in report.replicas}
+    leaders, alive = reports.of_leaders(), {*reports.recent()}
+    shown = [_group(group, leaders.get(group.number), replicas, alive) for group in known.groups]
+    counts = [count for count in (root_survives, *(group.survives for group in shown)) if count is not None]
+    return Spread(known.phase, known.copies, min(counts) if len(counts) > len(shown) else None, shown)
+
+
+def _group(group: Group, leader: ReplicaReport | None, reports: dict[tuple[int, int], ReplicaReport], alive: set[int]
+           ) -> GroupStatus:
+    voters = leader.members.voters if leader and leader.members else group.replicas
+    shown, sound = [], 0
+    for replica in sorted(group.replicas + group.leaving, key=node_of):
+        report = reports.get((group.number, replica))
+        status = ReplicaStatus(node_of(replica), "follower", None, 0, 0.0, None)
+        if report is not None and not report.is_lost:
+            status.bytes, status.requests = report.bytes, report.requests
+            status.requests_per_s = round(report.requests_per_s, 1) if status.node in alive else 0.0
+        if leader and replica == leader.replica:
+            status.role = "leader"
+        elif replica in group.leaving or replica not in voters:
+            status.role = "leaving" if replica in group.leaving else "joining"
+        if status.node not in alive:
+            status.problem = "silent"
+        elif report is not None and (report.is_lost or report.differs):
+            status.problem = "lost" if report.is_lost else "differs"
+        elif leader and replica not in leader.current:
+            status.problem = "catching_up" if report is not None or replica in group.replicas else "lost"
+        sound += replica in voters and status.problem is None
+        shown.append(status)
+    return GroupStatus(group.number, group.trees, node_of(leader.replica) if leader else None,
+                       sound - (len(voters) // 2 + 1) if leader else None, shown)
+
+
+def require_dispensable(groups: Groups, node: int) -> None:
+    """Raises InvalidArgument if a group could not replace its replica on this node, once the node is removed."""
+    leaders, alive = groups.reports.of_leaders(), {*groups.reports.recent()} - {node}
+    for group in groups.refresh().groups:
+        leader = leaders.get(group.number)
+        if node in group.nodes and not (leader and leader.members and leader.members.has_majority(
+                {replica for replica in leader.current if node_of(replica) in alive})):
+            others = ", ".join(str(other) for other in group.nodes if other != node) or "no other"
+            raise InvalidArgument(
+                f"without it group {group.number} of the spread tables would have no majority (its other nodes: "
+                f"{others}). Start those that are down, let another node join, or wait until the group has its copies; "
+                "if its majority is lost for good, see phantomdb cluster recover")

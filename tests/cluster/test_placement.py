@@ -1,0 +1,75 @@
+"""Where the replicas and leaders of groups go."""
+from __future__ import annotations
+
+from collections import Counter
+
+import msgspec
+import pytest
+
+from phantomdb.cluster.groups import map as maps
+from phantomdb.cluster.groups.map import GroupMap
+from phantomdb.cluster.groups.placement import first_map, mended
+from phantomdb.cluster.members import SERIAL_STEP, Members, node_of
+from phantomdb.core.errors import CorruptionError
+
+
+def members_of(known: GroupMap) -> dict[int, Members]:
+    return {group.number: Members(group.replicas, newest_id=max(group.replicas)) for group in known.groups}
+
+
+@pytest.mark.parametrize("copies", [3, 5])
+def test_replicas_and_leaders_are_even(copies: int) -> None:
+    for count in range(copies, 41):
+        nodes = [3 * number + 1 for number in range(count)]
+        known = first_map(nodes, copies)
+        assert len(known.groups) == min(32, next(power for power in (4, 8, 16, 32, 64) if power >= count))
+        assert len(known.owners) == 32 and all(known.owners[group.number] == group.number for group in known.groups)
+        assert all(len(group.nodes) == copies and group.leader in group.nodes for group in known.groups)
+        for chosen in ([node for group in known.groups for node in group.nodes],
+                       [group.leader for group in known.groups]):
+            counts = [chosen.count(node) for node in nodes]
+            assert max(counts) - min(counts) <= 1 and counts[-1] == min(counts), (count, counts)
+
+
+def test_the_fullest_of_five_nodes_has_five_eighths_of_the_trees() -> None:
+    trees: Counter[int] = Counter()
+    for group in first_map([1, 2, 3, 4, 5], 3).groups:
+        trees.update(dict.fromkeys(group.nodes, group.trees))
+    assert max(trees.values()) == 20
+
+
+def test_a_new_node_gets_what_a_lost_one_had() -> None:
+    before = first_map([1, 2, 3, 4, 5], 3)
+    assert mended(before, members_of(before), lambda *_: False, [1, 2, 3, 4, 5, 6]) == before
+    after = mended(before, members_of(before), lambda _, replica: node_of(replica) == 2, [1, 3, 4, 5, 6])
+    for old, new in zip(before.groups, after.groups, strict=True):
+        if 2 in old.nodes:
+            assert new.leaving == (SERIAL_STEP + 2,) and new.leader != 2
+            assert len({*map(node_of, new.replicas)} - {2}) == 3 and max(new.replicas) > max(old.replicas)
+        else:
+            assert new == old
+    assert sum(6 in group.nodes for group in after.groups) >= 4
+    assert mended(after, members_of(before), lambda *_: False, [1, 3, 4, 5, 6]) == after, "not removed yet"
+    assert not any(group.leaving for group in mended(after, members_of(after), lambda *_: False, []).groups)
+
+
+def test_a_group_without_a_leader_stays_as_it_is() -> None:
+    before = first_map([1, 2, 3], 3)
+    assert mended(before, {}, lambda _, replica: node_of(replica) == 2, [1, 3, 4]) == before
+
+
+def test_a_group_that_found_no_place_gets_its_copy_later() -> None:
+    before = first_map([1, 2, 3], 3)
+    fewer = mended(before, members_of(before), lambda _, replica: node_of(replica) == 3, [1, 2])
+    assert all(len(group.replicas) == 2 for group in fewer.groups)
+    whole = mended(fewer, members_of(fewer), lambda *_: False, [1, 2, 4])
+    assert all(group.nodes == (1, 2, 4) for group in whole.groups)
+
+
+def test_a_map_with_a_gap_is_not_believed() -> None:
+    known = first_map([1, 2, 3], 3)
+    data = msgspec.json.encode(known)
+    assert maps.decode(data) == known
+    for wrong in (data.replace(b'"trees":8', b'"trees":7', 1), data[:-3]):
+        with pytest.raises(CorruptionError):
+            maps.decode(wrong)
