@@ -112,6 +112,7 @@ class StatementContext:
     catalog: object | None = None                                            # a Catalog, for functions/catalog.py
     measure: Callable[[Any], tuple[float, float]] | None = None              # estimates (rows, row bytes) of a Table
     cancellation: Cancellation | None = None
+    caller: tuple[Any, Any] | None = None                                    # session and rows, for backends.py
 
     def check(self) -> None:
         """Long-running code calls this every so many rows. StatementCancelled, StatementTimeout."""

@@ -490,6 +490,10 @@ class InvalidTransactionState(QueryError):
     code, sqlstate = "invalid_transaction_state", "25000"
 
 
+class ActiveTransaction(InvalidTransactionState):
+    code, sqlstate = "active_transaction", "25001"
+
+
 class NoActiveTransaction(InvalidTransactionState):
     code, sqlstate = "no_active_transaction", "25P01"
 

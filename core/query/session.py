@@ -404,7 +404,8 @@ class Session(SessionState):
             session_user=self.session_user, role=self.role,
             search_path=self.search_path, configuration=self.configuration, sequences=SessionSequences(self, rows),
             locks=SessionLocks(self, rows), routines=SessionRoutines(self, rows), catalog=rows.catalog,
-            cancellation=self.cancellation, measure=self.engine.figures.size_of))
+            cancellation=self.cancellation, measure=self.engine.figures.size_of, caller=(self, rows),
+            process_id=0 if self.backend is None else self.backend.number))
 
     def execute(self, statement: plan.Statement, parameters: Sequence[Any] = (), tag: str = "",
                 used: Iterable[int] = (), version: int | None = None) -> Result:

@@ -3,7 +3,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
-from functools import cached_property
 from typing import TYPE_CHECKING, Literal, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass
@@ -67,6 +66,7 @@ class SessionSettings:
     default_isolation: Isolation
     lock_timeout_s: float
     only_executor: ExecutorName | None
+    channels: frozenset[str]
 
 
 def require(role: AnyRole, least: Role, what: str) -> None:
@@ -107,6 +107,8 @@ class SessionState:
         self.lock_timeout_s = LOCK_TIMEOUT_S                 # how long FOR UPDATE and LOCK TABLE wait
         self.only_executor: ExecutorName | None = None       # None: whichever fits
         self.is_read_only = False
+        self.channels: frozenset[str] = frozenset()          # of LISTEN
+        self.backend: Backend | None = None                  # of a server that can tell its client things unasked
         self.cancellation: Cancellation | None = None        # of the statement that runs
         self.within: Cancellation | None = None              # of the request that the statements belong to
         self.notices: list[str] = []                         # since the frontend has last cleared them
@@ -128,14 +130,6 @@ class SessionState:
         self.advisory_holder = AdvisoryHolder()
         self.commits: Commits | None = None
         self.lone_changes: LoneChanges | None = None         # created on first use (fast/statements.py)
-
-    @cached_property
-    def backend(self) -> Backend:
-        """This session as others see it. It gets its number when that is first asked for."""
-        from phantomdb.core.query.backends import Backend, Backends
-        backend = Backend(self.user)
-        self.engine.shared(Backends)[backend.number] = backend
-        return backend
 
     @property
     def search_path(self) -> tuple[str, ...]:
@@ -265,13 +259,13 @@ class SessionState:
 
     def _state(self) -> SessionSettings:
         return SessionSettings(dict(self.settings), self.search_path, self.statement_timeout_s, self.default_isolation,
-                               self.lock_timeout_s, self.only_executor)
+                               self.lock_timeout_s, self.only_executor, self.channels)
 
     def _set_state(self, state: SessionSettings) -> None:
         self.settings = dict(state.values)
         self.search_path, self.statement_timeout_s = state.search_path, state.statement_timeout_s
         self.default_isolation, self.only_executor = state.default_isolation, state.only_executor
-        self.lock_timeout_s = state.lock_timeout_s
+        self.lock_timeout_s, self.channels = state.lock_timeout_s, state.channels
         self.note_role()
 
     # ---------------------------------------------------------------- the transaction

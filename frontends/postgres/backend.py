@@ -14,7 +14,7 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from typing import IO, TYPE_CHECKING, cast
 
-from phantomdb.core.errors import DatabaseClosed, NotLeader, PhantomError
+from phantomdb.core.errors import DatabaseClosed, FeedLost, NotLeader, PhantomError
 from phantomdb.core.query.errors import (
     DuplicateCursor, DuplicateStatement, FeatureNotSupported, NotInThatState, SessionTerminated, StatementCancelled,
     SyntaxFailure, TransactionAborted, UndefinedCursor, UndefinedStatement,
@@ -41,7 +41,7 @@ PORTION_ROWS = 500                       # converted at a time
 PARSED_MAX, PARSED_BYTES_MAX = 256, 20_000                   # unnamed statements that a session keeps, and of each
 _QUERY, _FUNCTION_CALL, _SYNC, _FLUSH, _COPY_DATA, _COPY_DONE, _COPY_FAIL = b"QFSHdcf"
 _READY = {status: message(b"Z", status) for status in (b"I", b"T", b"E")}
-_FATAL = (DatabaseClosed, NotLeader, SessionTerminated)
+_FATAL = (DatabaseClosed, FeedLost, NotLeader, SessionTerminated)
 _COUNTED = {"SELECT", "UPDATE", "DELETE", "MERGE", "COPY", "FETCH", "MOVE"}
 
 
@@ -95,15 +95,18 @@ class Backend:
             self.quick.forget()
         if not session.in_transaction:
             self._portals.clear()
+            self._reports.notifications(waits=True)
         self._output.put(_READY[b"E" if session.is_failed else b"T" if session.in_transaction else b"I"])
         self._is_idle, self._is_skipping = True, False
 
     @property
     def has_notifications(self) -> bool:
-        return False
+        return self._is_idle and self._reports.has_notifications
 
     def rest(self) -> None:
         """Called when all complete messages have been handled."""
+        if self.has_notifications:
+            self._reports.notifications(waits=False)
         self.quick.is_ready = self._is_idle and not self._session.is_failed and self._output.encoding == "utf-8"
 
     def close(self) -> None:

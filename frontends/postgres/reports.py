@@ -4,15 +4,18 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from phantomdb.core.query.notices import SEVERITIES, Notice
-from phantomdb.frontends.postgres.messages import message, notice_response
+from phantomdb.frontends.postgres.messages import INT32, message, notice_response
 
 if TYPE_CHECKING:
+    from phantomdb.core.notifications.hub import Listener
     from phantomdb.frontends.postgres.output import Output
     from phantomdb.frontends.sql.statements import Statements
 
 REPORTED = ("application_name", "client_encoding", "DateStyle", "default_transaction_read_only", "in_hot_standby",
             "integer_datetimes", "IntervalStyle", "is_superuser", "server_encoding", "server_version",
             "session_authorization", "standard_conforming_strings", "TimeZone")
+
+NOTIFIED_BYTES = 1 << 20                 # at a time, so that the rest waits for a client that does not read
 
 
 class Reports:
@@ -45,3 +48,25 @@ class Reports:
                 self._reported[name] = value
                 output.put(message(b"S", f"{name}\0{value}\0".encode(output.encoding, "replace")))
         return True
+
+    @property
+    def _listener(self) -> Listener | None:
+        """None also inside a transaction, where a client gets no notifications."""
+        backend = self._session.backend
+        return None if backend is None or self._session.in_transaction else backend.listener
+
+    @property
+    def has_notifications(self) -> bool:
+        return (listener := self._listener) is not None and listener.has_any
+
+    def notifications(self, *, waits: bool) -> None:
+        """`waits`: for those that are committed by now, such as the session's own. Raises FeedLost."""
+        if (listener := self._listener) is None:
+            return
+        if listener.channels != self._session.channels:
+            listener.listen_to(self._session.channels)
+        if waits and self._session.channels:
+            listener.settle()
+        for channel, payload, sender, _ in listener.take_all(NOTIFIED_BYTES):
+            self._output.put(message(b"A", INT32.pack(sender) + f"{channel}\0{payload}\0".encode(
+                self._output.encoding, "replace")))

@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import ForeignKey, Index, Table
 from phantomdb.core.query.errors import (
-    FeatureNotSupported, InvalidTransactionState, NoActiveTransaction, TransactionAborted, UndefinedColumn,
+    ActiveTransaction, FeatureNotSupported, NoActiveTransaction, TransactionAborted, UndefinedColumn,
     UndefinedObject, WrongObjectType,
 )
+from phantomdb.core.query.notices import warning
 from phantomdb.core.query.result import Result
 from phantomdb.core.roles import Role
 from phantomdb.frontends.sql import prepared, settings
@@ -59,7 +60,7 @@ def _transaction(sql: BaseSqlSession, statement: Statement, node: Node, _paramet
     match node["kind"].removeprefix("TRANS_STMT_"):
         case "BEGIN" | "START":
             if session.in_transaction:
-                sql.notices.append("there is already a transaction in progress")
+                sql.notices.append(warning("there is already a transaction in progress", ActiveTransaction.sqlstate))
             else:
                 settings.begin(session, node.get("options", []))
             return Result(tag="BEGIN")
@@ -84,7 +85,7 @@ def _end(sql: BaseSqlSession, word: str, *, is_chained: bool) -> Result:
     if not session.in_transaction:
         if is_chained:
             raise NoActiveTransaction(f"{word} AND CHAIN can only be used in transaction blocks")
-        sql.notices.append("there is no transaction in progress")
+        sql.notices.append(warning("there is no transaction in progress", NoActiveTransaction.sqlstate))
     isolation, read_only = session.isolation, session.is_read_only
     if word == "COMMIT" and session.in_transaction:
         word = "ROLLBACK" if session.is_failed else word
@@ -99,7 +100,8 @@ def _end(sql: BaseSqlSession, word: str, *, is_chained: bool) -> Result:
 def _set_constraints(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
     names = node.get("constraints")
     if not sql.session.in_transaction:
-        sql.notices.append("SET CONSTRAINTS can only be used in transaction blocks")
+        sql.notices.append(warning("SET CONSTRAINTS can only be used in transaction blocks",
+                                   NoActiveTransaction.sqlstate))
         return Result(tag="SET CONSTRAINTS")
     which = None if names is None else {item for name in names for item in _constraints(sql, name["RangeVar"])}
     sql.session.run(lambda rows: rows.pending.set_mode(which, "deferred" in node), writes=False)
@@ -151,7 +153,7 @@ def _lock(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: P
 
 def _require_alone(sql: BaseSqlSession, what: str) -> None:
     if sql.session.in_transaction:
-        raise InvalidTransactionState(f"{what} cannot run inside a transaction block")
+        raise ActiveTransaction(f"{what} cannot run inside a transaction block")
 
 
 def _discard(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
@@ -161,6 +163,7 @@ def _discard(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters
         settings.reset_all(sql.session)
         sql.prepared.clear()
         sql.session.cursors.clear()
+        sql.session.channels = frozenset()
         sql.session.release_locks()
     if what in ("ALL", "TEMP"):
         sql.session.discard_temporary()
@@ -217,6 +220,11 @@ def _cursor(sql: BaseSqlSession, statement: Statement, node: Node, parameters: P
     return cursors.run(sql, statement, node, parameters)
 
 
+def _notification(sql: BaseSqlSession, statement: Statement, _node: Node, _parameters: Parameters) -> Result:
+    from phantomdb.frontends.sql import notifications
+    return notifications.run(sql, statement)
+
+
 def _do(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:
     """DO: runs a block, in a transaction of its own if none is open."""
     options = {item["DefElem"]["defname"]: item["DefElem"]["arg"]["String"]["sval"] for item in node["args"]}
@@ -247,5 +255,6 @@ _HANDLERS: Mapping[str, _Handler] = {
     "VariableShowStmt": lambda sql, _, node, __: settings.run_show(sql.session, node),
     "PrepareStmt": prepared.run_prepare, "ExecuteStmt": prepared.run_execute, "DeallocateStmt": prepared.run_deallocate,
     "DiscardStmt": _discard, "VacuumStmt": _vacuum, "CheckPointStmt": _checkpoint,
+    "ListenStmt": _notification, "UnlistenStmt": _notification, "NotifyStmt": _notification,
     "CopyStmt": _copy, "ExplainStmt": _explain,
     "DeclareCursorStmt": _cursor, "FetchStmt": _cursor, "ClosePortalStmt": _cursor}

@@ -18,7 +18,7 @@ from phantomdb.client.key_values import RemoteKeyValue
 from phantomdb.client.pool import Pool
 from phantomdb.client.servers import target_of
 from phantomdb.client.statements import Parameters
-from phantomdb.client.streams import LiveFeed, RemoteSubscription, keys_feed, rows_feed
+from phantomdb.client.streams import LiveFeed, NotificationFeed, RemoteSubscription, keys_feed, rows_feed
 from phantomdb.client.threads import Threads
 from phantomdb.client.transactions import Transaction
 from phantomdb.client.turns import RUN_TIMEOUT_S, Attempts
@@ -30,6 +30,7 @@ from phantomdb.protocol.servers import Target
 
 if TYPE_CHECKING:
     from phantomdb.client.documents import RemoteCollection, RemoteDocuments
+    from phantomdb.core.notifications.messages import Notification
     from phantomdb.core.query.live import LiveUpdate
     from phantomdb.core.storage.feed import Batch
     from phantomdb.core.tables.changes import RowBatch
@@ -148,6 +149,10 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
                 ) -> RemoteSubscription[RowBatch]:
         """Commits that changed rows of tables, decoded, like Database.changes()."""
         return RemoteSubscription(self._pool, rows_feed(tables, since, timeout_s))
+
+    def listen(self, *channels: str, timeout_s: float | None = None) -> RemoteSubscription[Notification]:
+        """The notifications of these channels from now on, like Database.listen()."""
+        return RemoteSubscription(self._pool, NotificationFeed(channels, timeout_s))
 
     def create_collection(self, name: str, **options: Any) -> RemoteCollection:
         collection: RemoteCollection = self.documents.create_collection(name, **options)

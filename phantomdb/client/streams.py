@@ -3,6 +3,7 @@ So a slow client delays no one, and its next item covers all that happened meanw
 from __future__ import annotations
 
 import time
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import SimpleNamespace
 from typing import Any, Generic, Self, TypeVar
@@ -11,6 +12,7 @@ from phantomdb.client.connection import LOSSES_MAX, Connection
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Only
 from phantomdb.client.upkeep import value_of
+from phantomdb.core.notifications.messages import Notification
 from phantomdb.core.query.live import LiveUpdate, RowStep
 from phantomdb.core.resource import Resource
 from phantomdb.core.storage.feed import Batch, Change
@@ -143,6 +145,21 @@ def keys_feed(since: int | None, timeout_s: float | None) -> CommitFeed[Batch]:
 
 def rows_feed(tables: Iterable[str] | None, since: int | None, timeout_s: float | None) -> CommitFeed[RowBatch]:
     return CommitFeed(("changes", None if tables is None else list(tables)), since, row_batch_of, timeout_s)
+
+
+class NotificationFeed(CommitFeed[Notification]):
+    """An item of the server has several notifications, which are handed out one by one."""
+
+    def __init__(self, channels: Iterable[str], timeout_s: float | None) -> None:
+        super().__init__(("notifications", list(channels)), None, self._first_of, timeout_s)
+        self._left: deque[Notification] = deque()
+
+    def _first_of(self, item: Any) -> Notification:
+        self._left.extend(Notification(*fields) for fields in item[1])
+        return self._left.popleft()
+
+    async def next(self, connection: Connection, timeout_s: float | None) -> Notification | None:
+        return self._left.popleft() if self._left and not self.is_closed else await super().next(connection, timeout_s)
 
 
 class EventFeed(Feed[dict[str, Any]]):

@@ -58,4 +58,5 @@ def may_write(query: str) -> bool:
     words = _words(query.encode())
     called = {word.decode().lower() for word, following in pairwise(words)
               if following == b"(" and (word[-1:].isalnum() or word[-1:] in b'_"' or not word.isascii())}
-    return bool(_WRITING.intersection(words) or called.difference(_BEFORE_BRACKETS, *NAMES.values()))
+    return bool(_WRITING.intersection(words) or "pg_notify" in called
+                or called.difference(_BEFORE_BRACKETS, *NAMES.values()))

@@ -91,7 +91,7 @@ def _paged(body: Statement) -> Callable[[Session, Pages, Callable[[bytes], None]
                     "columns": columns, "rows": texts,
                     "row_count": count if columns else max(0, getattr(rows, "row_count", 0)),
                     "tag": getattr(rows, "tag", "") or "SELECT",
-                    "time_ms": round((time.perf_counter() - started) * 1000, 3), "notices": notices,
+                    "time_ms": round((time.perf_counter() - started) * 1000, 3), "notices": list(map(str, notices)),
                     **pages.after(number, bool(ahead))})
                 if not (ahead and pages.is_alone):
                     return page

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from protocols import CLIENTS, CLOSED, Client, Http, Lines, Mongo, Node, Server, WebSocket, code_of
+from protocols import CLIENTS, CLOSED, Client, Http, Lines, Mongo, Node, Postgres, Server, WebSocket, code_of
 from waiting import PATIENCE_S, until
 
 import phantomdb
@@ -210,7 +210,7 @@ def test_the_protocols_share_a_limit(serve: Serve) -> None:
     assert code_of(server.client(Http).begin) == "overloaded"
 
 
-@pytest.mark.parametrize("kind", [Node, Mongo], ids=lambda kind: kind.protocol)
+@pytest.mark.parametrize("kind", [Node, Mongo, Postgres], ids=lambda kind: kind.protocol)
 def test_by_default_a_program_has_none_of_the_limits_of_http(serve: Serve, kind: type[Client],
                                                              pool: ThreadPoolExecutor) -> None:
     server = serve()
@@ -244,7 +244,7 @@ def test_waiters_for_a_lock_leave_its_holder_a_turn(serve: Serve, kind: type[Cli
     assert [waiter.result(PATIENCE_S) for waiter in waiters] == ["ok"] * 5
 
 
-@pytest.mark.parametrize("kind", [Http, Node, Lines], ids=lambda kind: kind.protocol)
+@pytest.mark.parametrize("kind", [Http, Node, Postgres, Lines], ids=lambda kind: kind.protocol)
 def test_a_full_queue_does_not_refuse_a_transaction(serve: Serve, kind: type[Client], pool: ThreadPoolExecutor) -> None:
     server = serve(threads=1, queue=0)
     client = server.client(kind)

@@ -1,9 +1,12 @@
 """A server with all its protocols in the test's process, and a client of each that offers the same few requests."""
 from __future__ import annotations
 
+import hashlib
+import hmac
 import json
 import socket
 import threading
+from base64 import b64decode, b64encode
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -13,6 +16,7 @@ import bson
 import httpx
 import msgpack
 import uvicorn
+from postgres_wire import Message, message, query, startup
 from prometheus_client.parser import text_string_to_metric_families
 from waiting import PATIENCE_S
 from websockets.exceptions import ConnectionClosed
@@ -282,6 +286,44 @@ class Mongo(_OnSocket):
         self._transaction = {}
 
 
+class Postgres(_OnSocket):
+    """It logs in by SCRAM."""
+
+    protocol = "postgres"
+
+    def ask(self, data: bytes, until: str = "Z") -> Message:
+        """The last answer. An error has our code in the field for PostgreSQL's routine."""
+        def read(file: Any) -> bytes:
+            head = file.read(5)
+            return bytes(head and head[:1] + file.read(int.from_bytes(head[1:], "big") - 4))
+
+        answer, error = Message("?", b""), None
+        while answer.letter not in until and not (error and error["S"] == "FATAL"):
+            received, data = self.exchange(data, read), b""
+            answer = Message(chr(received[0]), received[1:])
+            error = answer.fields if answer.letter == "E" else error
+        if error:
+            raise Refused(error["R"])
+        return answer
+
+    def log_in(self) -> None:
+        if self.ask(startup(), "R").body[3] == 0:            # the server has no keys
+            self.ask(b"")
+            return
+        first = b"n=,r=nonce"
+        challenge = self.ask(message(b"p", b"SCRAM-SHA-256\0" + (len(first) + 3).to_bytes(4, "big") + b"n,," + first),
+                             "R").body[4:]
+        nonce, salt, rounds = (part[2:] for part in challenge.split(b","))
+        key = hmac.digest(hashlib.pbkdf2_hmac("sha256", self._key.encode(), b64decode(salt), int(rounds)),
+                          b"Client Key", "sha256")
+        final = b"c=biws,r=" + nonce
+        signature = hmac.digest(hashlib.sha256(key).digest(), b",".join([first, challenge, final]), "sha256")
+        self.ask(message(b"p", final + b",p=" + b64encode(bytes(a ^ b for a, b in zip(key, signature, strict=True)))))
+
+    def sql(self, text: str) -> Any:
+        return self.ask(query(text))
+
+
 class Lines(_OnSocket):
     protocol = "lines"
 
@@ -330,4 +372,4 @@ class _LinesConnection:
         return "ok"
 
 
-CLIENTS = (Http, WebSocket, Node, Mongo, Lines)
+CLIENTS = (Http, WebSocket, Node, Mongo, Postgres, Lines)

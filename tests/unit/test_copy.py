@@ -283,9 +283,9 @@ def test_what_goes_out_comes_in_again(database: phantomdb.Database, tmp_path: Pa
 
 @pytest.mark.parametrize(("text", "kind"), [
     ("COPY t FROM STDIN", e.FeatureNotSupported), ("COPY t TO STDOUT", e.FeatureNotSupported),
-    ("COPY t FROM PROGRAM 'x'", e.FeatureNotSupported), ("COPY BINARY t FROM 'x'", e.FeatureNotSupported),
-    ("COPY t FROM 'x' WHERE a > 1", e.FeatureNotSupported), ("COPY t FROM 'x' (FORCE_NULL (a))", e.FeatureNotSupported),
-    ("COPY t FROM 'x' (FORMAT csv, FREEZE)", e.FeatureNotSupported), ("COPY (SELECT 1) FROM 'x'", e.SyntaxFailure),
+    ("COPY t FROM PROGRAM 'x'", e.FeatureNotSupported), ("COPY BINARY t TO 'x' CSV", e.SyntaxFailure),
+    ("COPY t FROM 'x' (FORCE_NULL (a))", e.FeatureNotSupported),
+    ("COPY t FROM 'x' (FREEZE maybe)", e.InvalidParameterValue), ("COPY (SELECT 1) FROM 'x'", e.SyntaxFailure),
     ("COPY t FROM 'x' (FORMAT xml)", e.InvalidParameterValue),
     ("COPY t FROM 'x' (DELIMITER '||')", e.InvalidParameterValue),
     ("COPY t FROM 'x' (DELIMITER 'a')", e.InvalidParameterValue),

@@ -30,6 +30,7 @@ WRITES = 1024                            # ... which may change rows
 
 _NONE: frozenset[int] = frozenset()
 _IN_TURN = ("choice", "nullif")          # the vector executor computes their arguments more often than it should
+_WRITING = ("pg_notify",)                # its threads cannot write in the transaction
 
 
 class Facts:
@@ -93,7 +94,7 @@ def _of_call(call: Any) -> Facts:
         traits |= argument_facts.traits
         if argument_facts.columns is not columns:
             columns = columns | argument_facts.columns if columns else argument_facts.columns
-    if traits & VOLATILE and call.name in _IN_TURN:
+    if traits & VOLATILE and (call.name in _IN_TURN or call.name in _WRITING):
         traits |= RECORD
     return Facts(columns, traits)
 

@@ -9,6 +9,7 @@ from phantomdb.core.query.errors import (
     AssertFailure, FeatureNotSupported, NoActiveHandler, NullValueNotAllowed, QueryError, RaisedException,
     SyntaxFailure,
 )
+from phantomdb.core.query.notices import Notice
 from phantomdb.core.query.values.casts import output_text
 from phantomdb.core.values import BIGINT, TEXT, Type
 from phantomdb.frontends.sql.routines.conditions import matches, sqlstate_of
@@ -17,6 +18,7 @@ from phantomdb.frontends.sql.routines.frame import Frame, sql_value
 
 T = TypeVar("T")
 _INFO, _ERROR = 17, 21                   # levels, as PostgreSQL's elog.h numbers them
+_SEVERITIES = {15: "LOG", 17: "INFO", 18: "NOTICE", 19: "WARNING"}
 OPTIONS = ("errcode", "message", "detail", "hint", "column", "constraint", "datatype", "table", "schema")
 _STACKED: Mapping[str, Callable[[QueryError], str | None]] = {
     "MESSAGE_TEXT": str, "RETURNED_SQLSTATE": lambda error: error.sqlstate,
@@ -46,8 +48,11 @@ def raising(level: int, condition: str | None, message: str | None, values: Sequ
             given[name] = text
         code = given.get("errcode", "P0001")
         if level < _ERROR:
-            if level >= _INFO:
-                frame.session.notices.append(given.get("message", code))
+            severity = _SEVERITIES.get(level, "DEBUG")
+            if level >= _INFO or frame.session.settings.get("client_min_messages", "").startswith(("debug", "log")):
+                state = sqlstate_of(code) if "errcode" in given else "01000" if severity == "WARNING" else "00000"
+                frame.session.notices.append(Notice(given.get("message", code), severity, state, given.get("detail"),
+                                                    given.get("hint")))
             return
         error = RaisedException(given.get("message", code), detail=given.get("detail"), table=given.get("table"),
                                 constraint=given.get("constraint"), column=given.get("column"))

@@ -17,14 +17,14 @@ from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar
 
 from phantomdb.client import api, statements
 from phantomdb.client.awaited.driver import ASYNCIO
-from phantomdb.client.awaited.streams import each
+from phantomdb.client.awaited.streams import AsyncListener, each
 from phantomdb.client.awaited.tasks import Tasks
 from phantomdb.client.key_values import KeyReader, KeyValue, RemoteSnapshot, Snapshot
 from phantomdb.client.pool import Pool
 from phantomdb.client.servers import target_of
 from phantomdb.client.sources import Awaited
 from phantomdb.client.statements import Parameters
-from phantomdb.client.streams import LiveFeed, keys_feed, rows_feed
+from phantomdb.client.streams import LiveFeed, NotificationFeed, keys_feed, rows_feed
 from phantomdb.client.turns import RUN_TIMEOUT_S, Attempts
 from phantomdb.client.upkeep import value_of
 from phantomdb.core.query.result import Row
@@ -199,6 +199,10 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
 
     def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> AsyncGenerator[Batch, None]:
         return each(keys_feed(from_ts, timeout_s), self._pool)
+
+    def listen(self, *channels: str, timeout_s: float | None = None) -> AsyncListener:
+        """async with db.listen("jobs") as jobs: async for notification in jobs"""
+        return AsyncListener(NotificationFeed(channels, timeout_s), self._pool)
 
     async def create_collection(self, name: str, **options: Any) -> AsyncCollection:
         collection: AsyncCollection = await self.documents.create_collection(name, **options)

@@ -310,7 +310,7 @@ class Calls(SessionCalls):
         raise InvalidArgument(f"an uploaded call is one of {', '.join(_IN_BULK)}")
 
     def _answered(self, result: Result, number: int | None = None, *, has_columns: bool = True) -> Rows:
-        notices = list(self._frontend("sql").notices)
+        notices = list(map(str, self._frontend("sql").notices))
         session = self.session
         answer = Rows(None, None, None, result.tag, result.row_count, None, notices, self.state, number)
         if session.settings != self._settings and not session.in_transaction:

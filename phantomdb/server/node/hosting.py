@@ -7,6 +7,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.core.errors import NotLeader, PhantomError
+from phantomdb.core.query.backends import Backend
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import StatementCancelled, UndefinedDatabase
 from phantomdb.server.admission.client import Kind
@@ -64,7 +65,7 @@ class NodeHost:
             session = self._server.database.session(name, user=caller.name, role=caller.role)
             if session.permanent_catalog().database(name) is not None:
                 self._session = session
-                session.backend.cancel, session.backend.end = self.interrupt, self.end
+                session.backend = Backend(session, self.interrupt, self.end, self._line.wake)
                 return session
         raise UndefinedDatabase(f'database "{databases[0]}" does not exist; every server has "main"')
 
@@ -152,7 +153,8 @@ class NodeHost:
 
     def close(self) -> None:
         self._forget_term()
-        if self._session is not None:
+        if self._session is not None and self._session.backend is not None:
+            self._session.backend.close()
             with suppress(PhantomError):                     # the database is closed
                 self._session.close()
         self._client.set_in_transaction(False)

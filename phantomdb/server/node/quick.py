@@ -117,7 +117,7 @@ class QuickCalls:
             self._answers.is_inside, self._answers.state = True, self._calls.state
         else:
             self.settle()
-        return Rows(None, None, None, result.tag, result.row_count, notices=list(self._calls.sql.notices),
+        return Rows(None, None, None, result.tag, result.row_count, notices=list(map(str, self._calls.sql.notices)),
                     state=self._answers.state).wire()
 
     # ---------------------------------------------------------------- other calls: (number, arguments)

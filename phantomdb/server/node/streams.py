@@ -13,11 +13,13 @@ from phantomdb.protocol.types import type_to_wire
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
+    from phantomdb.core.notifications.messages import Notification
     from phantomdb.core.query.live import LiveUpdate
     from phantomdb.core.query.session import Session
     from phantomdb.core.tables.changes import RowBatch
 
 LOOK_S = 1.0                             # how soon a watch notices that it was closed
+NOTIFIED_BYTES = 1 << 20                 # in one item, roughly
 POSITIONS_VERSION = 2                    # of the protocol: from then on an answer without an item has a position
 POSITIONS_PER_RETENTION = 4              # so that the last one is recent enough to resume from
 POSITION_S_MIN, POSITION_S_MAX = 0.2, 10.0
@@ -62,6 +64,8 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
     if kind == "changes":
         changes = database.changes(*arguments)
         return Stream(database, changes.next, changes.close, lambda: changes.is_closed, _row_batch, int)
+    if kind == "notifications":
+        return _listened(database, session, *arguments)
     if kind == "watch":
         return _watched(database, arguments[0] if arguments else None)
     if kind == "documents":
@@ -72,6 +76,19 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
         return Stream(database, events._poll, events.close, lambda: not events.alive,
                       lambda event: [event, events.resume_token], token_after, events.resume_token)
     raise InvalidArgument(f"there is no subscription {kind!r}")
+
+
+def _listened(database: Database, session: Session, channels: list[str], since: int | None = None) -> Stream:
+    """An item has whole commits, since a client resumes after a commit."""
+    from phantomdb.core.notifications.hub import Listener
+    listener = Listener(session.engine, session.name, channels, since)
+
+    def next_item(timeout_s: float) -> list[Notification] | None:
+        first = listener.next(timeout_s)
+        return None if first is None else [first, *listener.take_all(NOTIFIED_BYTES)]
+
+    return Stream(database, next_item, listener.close, lambda: listener.is_closed,
+                  lambda notifications: [notifications[-1].timestamp, list(map(list, notifications))], int)
 
 
 def _watched(database: Database, since: int | None) -> Stream:
