@@ -20,15 +20,15 @@ from phantomdb.core.query import plan
 from phantomdb.core.query.planning.rewrite import outputs
 from phantomdb.core.values import INT
 from phantomdb.frontends.graphql.aggregate_functions import FUNCTIONS, result_types, type_kind
+from phantomdb.frontends.graphql.calls import Origin, rows_of
 from phantomdb.frontends.graphql.compiler import (
-    SCHEMA_FIELD, WHOLE_ROW, Arguments, Member, RowSource, SchemaField, Selection, join_condition,
+    SCHEMA_FIELD, WHOLE_ROW, Arguments, Member, RowSource, SchemaField, Selection,
 )
 from phantomdb.frontends.graphql.conditions import value_of
 from phantomdb.frontends.graphql.fields import where
 from phantomdb.frontends.graphql.groups import Groups
 from phantomdb.frontends.graphql.inputs import Inputs
-from phantomdb.frontends.graphql.model import Entity, Relation
-from phantomdb.frontends.graphql.scalars import output_type
+from phantomdb.frontends.graphql.model import Entity
 
 
 class Aggregates:
@@ -38,19 +38,19 @@ class Aggregates:
         self._inputs = inputs
         self._types: dict[tuple[str, int], Any] = {}
 
-    def field(self, entity: Entity, relation: Relation | None) -> GraphQLField:
+    def field(self, entity: Entity, origin: Origin) -> GraphQLField:
         type_ = self._type(entity)
         return GraphQLField(GraphQLNonNull(type_), self._inputs.where_argument(entity),
-                            extensions={SCHEMA_FIELD: AggregateField(entity, relation, type_, is_grouped=False)})
+                            extensions={SCHEMA_FIELD: AggregateField(entity, origin, type_, is_grouped=False)})
 
-    def groups_field(self, entity: Entity, relation: Relation | None) -> GraphQLField:
+    def groups_field(self, entity: Entity, origin: Origin) -> GraphQLField:
         arguments = {**self._inputs.where_argument(entity),
                      "having": GraphQLArgument(self._inputs.group_where(entity)),
                      "orderBy": GraphQLArgument(GraphQLList(GraphQLNonNull(self._inputs.group_order(entity)))),
                      "limit": GraphQLArgument(GraphQLInt), "offset": GraphQLArgument(GraphQLInt)}
         type_ = self._type(entity, is_grouped=True)
         return GraphQLField(GraphQLNonNull(GraphQLList(GraphQLNonNull(type_))), arguments,
-                            extensions={SCHEMA_FIELD: AggregateField(entity, relation, type_, is_grouped=True)})
+                            extensions={SCHEMA_FIELD: AggregateField(entity, origin, type_, is_grouped=True)})
 
     def _type(self, entity: Entity, *, is_grouped: bool = False) -> GraphQLObjectType:
         kind = "Group" if is_grouped else "Aggregate"
@@ -58,7 +58,8 @@ class Aggregates:
         if object_type is None:
             fields = {"count": GraphQLField(GraphQLNonNull(GraphQLInt), description="Rows.")}
             if is_grouped:
-                key = {name: GraphQLField(output_type(item.type)) for name, item in entity.attributes.items()}
+                key = {name: GraphQLField(self._inputs.value_type(item.type))
+                       for name, item in entity.attributes.items()}
                 fields = {"key": GraphQLField(
                     GraphQLNonNull(GraphQLObjectType(entity.types.of(entity, "GroupKey"), key)),
                     description="Rows are grouped by the attributes selected here."), **fields}
@@ -74,7 +75,7 @@ class Aggregates:
         key = kind, entity.relation.id
         if key not in self._types:
             is_count = function == "countDistinct"
-            fields = {name: GraphQLField(GraphQLNonNull(GraphQLInt) if is_count else output_type(type_))
+            fields = {name: GraphQLField(GraphQLNonNull(GraphQLInt) if is_count else self._inputs.value_type(type_))
                       for name, type_ in result_types(function, entity).items()}
             self._types[key] = GraphQLObjectType(entity.types.of(entity, kind), fields) if fields else None
         object_type: GraphQLObjectType | None = self._types[key]
@@ -84,15 +85,14 @@ class Aggregates:
 @dataclass(frozen=True, slots=True)
 class AggregateField(SchemaField):
     entity: Entity
-    relation: Relation | None
+    origin: Origin
     type: GraphQLObjectType
     is_grouped: bool
 
     def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
                ) -> Member:
         compiler, builder = selection.compiler, selection.compiler.builder
-        target = RowSource(compiler, self.entity)
-        link = None if self.relation is None else join_condition(source, target, self.relation)
+        target, link = rows_of(source, self.entity, self.origin, arguments)
         groups = Groups(target)
         if self.is_grouped:
             compiler.meter.add_list(arguments.get("limit"))

@@ -6,7 +6,6 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Hashable
-from hashlib import sha256
 from typing import TYPE_CHECKING, Any
 
 from graphql import GraphQLError
@@ -21,6 +20,8 @@ from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.operations import Operation, Request, read_operations
 from phantomdb.frontends.graphql.resolvers import Resolver
 from phantomdb.frontends.graphql.schema import Schema
+from phantomdb.frontends.graphql.schema_base import Audience
+from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
@@ -30,7 +31,8 @@ if TYPE_CHECKING:
 
 CACHED_TEXTS = 1000                      # documents of one schema; texts by their hash
 CACHED_CHARACTERS = 100_000              # of a document; longer ones are not cached: their syntax trees are large
-CACHED_SCHEMAS = 4                       # of one database: transactions may see different catalogs
+CACHED_VERSIONS = 4                      # of the schema of one audience: transactions may see different catalogs
+CACHED_SCHEMAS = 100                     # of all audiences
 
 
 class CachedSchema:
@@ -70,37 +72,40 @@ class GraphqlCache:
     def __init__(self, engine: QueryEngine) -> None:
         self._fields = FieldTypes(engine)
         self._mutex = threading.Lock()
-        self._schemas: Bounded[tuple[str, Limits, Hashable], CachedSchema] = Bounded(CACHED_SCHEMAS)
-        self._committed: dict[tuple[str, Limits], CachedSchema] = {}         # the last committed catalog that was seen
+        self._schemas: Bounded[tuple[Audience, Hashable], CachedSchema] = Bounded(CACHED_SCHEMAS)
+        self._committed: Bounded[Audience, CachedSchema] = Bounded(CACHED_SCHEMAS)       # of the last catalog seen
         self._resolvers: dict[tuple[str, str], Resolver] = {}
-        self._persisted: Bounded[str, str] = Bounded(CACHED_TEXTS)           # texts by SHA-256
+        self._announced: Bounded[str, str] = Bounded(CACHED_TEXTS)           # by SHA-256: texts that came with theirs
+        self.stored = StoredOperations()
 
     # ---------------------------------------------------------------- schemas
 
     def of(self, session: Session, limits: Limits, *, is_new: bool = False) -> CachedSchema:
         """The schema for the session's next request. Outside a transaction it may be out of date: then running the
         request raises StalePlan, and `is_new` reads the catalog again."""
+        audience = Audience(session.name, session.search_path, limits)
         if session.rows is not None:
-            return self._schema_for(session.permanent_catalog(), session.name, limits, session.rows)
-        key = session.name, limits
-        cached = self._committed.get(key)
+            return self._schema_for(session.permanent_catalog(), audience, session.rows)
+        cached = self._committed.get(audience)
         if cached is None or is_new or cached.schema.has_collections:
-            cached = self._committed[key] = self._schema_for(session.permanent_catalog(), session.name, limits, None)
+            cached = self._committed.put(audience, self._schema_for(session.permanent_catalog(), audience, None))
         return cached
 
-    def _schema_for(self, catalog: Catalog, database: str, limits: Limits, rows: RowTransaction | None) -> CachedSchema:
+    def _schema_for(self, catalog: Catalog, audience: Audience, rows: RowTransaction | None) -> CachedSchema:
         """The schema for a catalog and the fields that its collections have now."""
         with self._mutex:
             fields = self._fields.version(catalog)
             if rows is not None and rows.transaction.core.write_count:
                 fields = fields, tuple(self._fields.of(table, rows).version for table in catalog.objects.values()
                                        if isinstance(table, Table) and table.is_flexible)
-            key = database, limits, fields
+            key = audience, fields
             cached = self._schemas.get(key)
             if cached is None:
-                before = next((item.schema for (name, *_), item in reversed(self._schemas.items())
-                               if name == database), None)
-                schema = Schema(catalog, database, lambda table: self._fields.of(table, rows), limits,
+                before = next((item.schema for (other, _), item in reversed(self._schemas.items())
+                               if other == audience), None)
+                for old in [old for old in self._schemas if old[0] == audience][:1 - CACHED_VERSIONS]:
+                    del self._schemas[old]
+                schema = Schema(catalog, audience, lambda table: self._fields.of(table, rows),
                                 list(self._resolvers.values()), before)
                 cached = CachedSchema(schema)
             return self._schemas.put(key, cached)
@@ -114,27 +119,23 @@ class GraphqlCache:
 
     # ---------------------------------------------------------------- persisted texts
 
-    def persist(self, text: str) -> str:
-        """Stores a text and returns its SHA-256 in hexadecimal, which requests may send in its place."""
-        digest = sha256(text.encode("utf-8", "surrogatepass")).hexdigest()
-        self._persisted.put(digest, text)
-        return digest
-
-    def text_of(self, text: str | None, extensions: Any, limits: Limits) -> str:
+    def text_of(self, text: str | None, extensions: Any, limits: Limits, stored: StoredOperations) -> str:
         """The text of a request; `extensions` may name it by a persistedQuery, as Apollo's clients do. RequestError."""
         persisted = extensions.get("persistedQuery") if isinstance(extensions, dict) else None
         digest = persisted.get("sha256Hash") if isinstance(persisted, dict) else None
-        if isinstance(digest, str) and digest in self._persisted:
-            return self._persisted[digest]
-        if text is None or limits.persisted_only:
-            if digest is None and text is not None and self._is_persisted(text):
-                return text
-            raise RequestError([GraphQLError("PersistedQueryNotFound" if digest is not None
-                                             else "Only persisted queries are run here." if text is not None
-                                             else "A request needs a query.")], NOT_PERSISTED)
-        if digest is not None and self.persist(text) != digest:
-            raise RequestError([GraphQLError("The query has another SHA-256 than the request says.")], BAD_USER_INPUT)
+        if isinstance(digest, str):
+            if (known := stored.text(digest)) is not None:
+                return known
+            if (known := self._announced.get(digest)) is not None:
+                text, digest = known, None
+        if text is None:
+            raise RequestError([GraphQLError("A request needs a query." if digest is None else
+                                             "PersistedQueryNotFound")], NOT_PERSISTED)
+        if limits.persisted_only and not stored.has(text):
+            raise RequestError([GraphQLError("Only persisted queries are run here.")], NOT_PERSISTED)
+        if digest is not None:
+            if digest != digest_of(text):
+                raise RequestError([GraphQLError("The query has another SHA-256 than the request says.")],
+                                   BAD_USER_INPUT)
+            self._announced.put(digest, text)
         return text
-
-    def _is_persisted(self, text: str) -> bool:
-        return sha256(text.encode("utf-8", "surrogatepass")).hexdigest() in self._persisted

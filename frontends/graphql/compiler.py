@@ -15,7 +15,8 @@ row by key, the vector executor joins whole tables.
       Selection   the rows of one table, and the columns that joins and expressions add to them
         RowSource   a table in it: the columns that some field needs
 
-Each field of the schema has a SchemaField that compiles it: fields.py, connections.py, aggregates.py, mutations.py.
+Each field of the schema has a SchemaField that compiles it: fields.py, connections.py, aggregates.py, mutations.py,
+functions.py.
 """
 from __future__ import annotations
 
@@ -28,12 +29,12 @@ from graphql import (
     GraphQLSkipDirective, InlineFragmentNode, SelectionSetNode,
 )
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from phantomdb.core._ext.dataclass import dataclass, field, replace
 from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, ListShape, ObjectShape, JsonShape
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table, View
 from phantomdb.core.query import plan
 from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.planning.rewrite import renumbered
+from phantomdb.core.query.planning.rewrite import renumbered, transform
 from phantomdb.core.tables.fields import column_type
 from phantomdb.core.values import ANY, BYTES, TIMESTAMPTZ, Kind, array, row
 from phantomdb.frontends.graphql.conditions import value_of
@@ -169,9 +170,14 @@ class RowSource:
             if self._keys is not None:
                 return plan.RowsByKey(relation.id, columns, self._keys)
             return plan.Scan(relation.id, columns, self.compiler.as_of)
+        assert isinstance(relation, View)
         self.compiler.tables.update(relation.depends_on)
         query = renumbered(relation.query, self.builder.column, lambda: next(self.compiler.common_tables))
-        return plan.Project(query.plan, tuple(plan.Item(item.column, query.columns[item.stored]) for item in columns))
+        node, as_of = query.plan, self.compiler.as_of
+        if as_of is not None:
+            node = transform(node, lambda part: replace(part, as_of=as_of)
+                             if isinstance(part, plan.Scan) and part.as_of is None else part)
+        return plan.Project(node, tuple(plan.Item(item.column, query.columns[item.stored]) for item in columns))
 
 
 S = TypeVar("S", bound=RowSource)
@@ -258,7 +264,8 @@ class Selection:
         return node
 
     def query(self, node: plan.Node) -> plan.Query:
-        return plan.Query(node, tuple(column.name for column in self.outputs.values()), tuple(self.outputs.values()))
+        return plan.Query(self.compiler.inlined(node), tuple(column.name for column in self.outputs.values()),
+                          tuple(self.outputs.values()))
 
     def rows(self, node: plan.Node) -> plan.Subquery:
         """All rows as one value of the outer row."""
@@ -283,10 +290,10 @@ class Compiler:
         self.schema, self.fragments, self.variables, self.meter = schema, fragments, variables, meter
         self.parameter_count = parameter_count               # Slots in use
         self.builder = Builder()
-        self.common_tables = count(1)
+        self.common_tables = count(1 << 20)                  # above the numbers of those in inlined functions
+        self.calls_routines = False
         self.tables: set[int] = set()                        # that the current root field reads
         self.as_of: plan.Expression | None = None            # ... as of this moment
-        self.has_keys = False                                # whether rows of a root field begin with their ROW_KEY
         self.reads_types = False                             # whether fields are read with their known types
 
     def collect_fields(self, type_: GraphQLObjectType, sets: Iterable[SelectionSetNode]) -> Fields:
@@ -350,8 +357,21 @@ class Compiler:
                 members.append((name, *schema_field.member(selection, source, fields, arguments)))
         return ObjectShape(members)
 
-    def list_shape(self, element: JsonShape) -> JsonShape:
+    def inlined(self, node: plan.Node) -> plan.Node:
+        """The plan with the bodies of SQL functions in place of their calls, where SQL would do that. Those that read
+        collections stay calls, because their plans depend on the documents' fields."""
+        if not self.calls_routines:
+            return node
+        from phantomdb.frontends.sql.names import Names
+        from phantomdb.frontends.sql.queries import QueryBinder
+        from phantomdb.frontends.sql.routines.inlining import inlined
+        catalog, audience = self.schema.catalog, self.schema.audience
+        names, self.builder.is_kept = Names(catalog, audience.database, audience.search_path), True
+        result = inlined(QueryBinder(self.builder, names), node)
+        return node if any(getattr(catalog.get(number), "is_flexible", False) for number in names.used) else result
+
+    def list_shape(self, element: JsonShape, *, has_nulls: bool = False) -> JsonShape:
         """The shape of a list of rows, which raises an error for more rows than the limits allow."""
-        shape = ListShape(element, False)
+        shape = ListShape(element, has_nulls)
         check = self.meter.check_page
         return shape if check is None else ConvertedShape(check, shape, False)

@@ -29,13 +29,14 @@ from phantomdb.core._ext.wire.json_writer import (
 from phantomdb.core.query import plan
 from phantomdb.core.query.values.coercion import common_type
 from phantomdb.core.values import BIGINT, BOOL, Kind, Type
+from phantomdb.frontends.graphql.calls import Origin, rows_of
 from phantomdb.frontends.graphql.compiler import (
-    SCHEMA_FIELD, WHOLE_ROW, Arguments, Member, RowSource, SchemaField, Selection, join_condition,
+    SCHEMA_FIELD, WHOLE_ROW, Arguments, Member, RowSource, SchemaField, Selection,
 )
 from phantomdb.frontends.graphql.conditions import value_of
 from phantomdb.frontends.graphql.fields import order_of, where
 from phantomdb.frontends.graphql.library import scalar_type
-from phantomdb.frontends.graphql.model import Entity, Relation
+from phantomdb.frontends.graphql.model import Entity
 from phantomdb.frontends.graphql.schema_base import SchemaBase
 from phantomdb.frontends.graphql.slots import PackedValues, pack, unpack
 
@@ -63,13 +64,13 @@ class Connections:
         self._schema = schema
         self._types: dict[int, GraphQLObjectType] = {}
 
-    def field(self, entity: Entity, relation: Relation | None) -> GraphQLField:
+    def field(self, entity: Entity, origin: Origin) -> GraphQLField:
         inputs, type_ = self._schema.inputs, self._type(entity)
         arguments = {"first": GraphQLArgument(GraphQLInt), "after": GraphQLArgument(CURSOR),
                      "last": GraphQLArgument(GraphQLInt), "before": GraphQLArgument(CURSOR),
                      **inputs.where_argument(entity), **inputs.order_argument(entity)}
         return GraphQLField(GraphQLNonNull(type_), arguments,
-                            extensions={SCHEMA_FIELD: ConnectionField(entity, relation, type_)})
+                            extensions={SCHEMA_FIELD: ConnectionField(entity, origin, type_)})
 
     def _type(self, entity: Entity) -> GraphQLObjectType:
         object_type = self._types.get(entity.relation.id)
@@ -87,10 +88,10 @@ class Connections:
 
 @dataclass(frozen=True, slots=True)
 class ConnectionField(SchemaField):
-    """Pages of all rows of `entity`, or of those that a relation gives the outer row."""
+    """Pages of all rows of `entity`, or of those that a relation or a function gives."""
 
     entity: Entity
-    relation: Relation | None
+    origin: Origin
     type: GraphQLObjectType
 
     def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
@@ -98,12 +99,11 @@ class ConnectionField(SchemaField):
         compiler, builder = selection.compiler, selection.compiler.builder
         size, is_backward = _size(arguments)
         compiler.meter.add_list(size)
-        target = RowSource(compiler, self.entity)
+        target, link = rows_of(source, self.entity, self.origin, arguments)
         rows, before = Selection(target), Selection(target)
         order = order_of(before, arguments.get("orderBy") or ())
         shapes = _Shapes(rows, order, self.type, nodes)
         shape = shapes.connection()
-        link = None if self.relation is None else join_condition(source, target, self.relation)
         test = builder.both(link, where(target, arguments.get("where")))
         total = self._total(selection, source, arguments) if shapes.has_total else -1
         edges = builder.both(
@@ -118,8 +118,8 @@ class ConnectionField(SchemaField):
 
     def _total(self, selection: Selection, source: RowSource, arguments: Arguments) -> int:
         """The index of totalCount in the output rows."""
-        target, builder = RowSource(selection.compiler, self.entity), source.builder
-        link = None if self.relation is None else join_condition(source, target, self.relation)
+        builder = source.builder
+        target, link = rows_of(source, self.entity, self.origin, arguments)
         test = builder.both(link, where(target, arguments.get("where")))
         node = target.node()
         count = builder.column(BIGINT, "count")

@@ -23,6 +23,7 @@ from phantomdb.core._ext.wire.json_writer import JsonShape
 from phantomdb.core.query import plan
 from phantomdb.core.query.builder import Builder
 from phantomdb.core.values import BOOL, INT, Kind
+from phantomdb.frontends.graphql.calls import Origin, rows_of
 from phantomdb.frontends.graphql.compiler import (
     WHOLE_ROW, Arguments, CompiledField, Compiler, Member, RowSource, SchemaField, Selection, join_condition,
 )
@@ -65,21 +66,21 @@ class RowField(SchemaField):
 
 @dataclass(frozen=True, slots=True)
 class RowsField(SchemaField):
-    """All rows of `entity`, or those that a relation gives the outer row."""
+    """All rows of `entity`, those that a relation gives the outer row, or those of a function."""
 
     entity: Entity
-    relation: Relation | None = None
+    origin: Origin = None
 
     def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
                ) -> Member:
-        target = RowSource(selection.compiler, self.entity)
-        test = None if self.relation is None else join_condition(source, target, self.relation)
+        target, test = rows_of(source, self.entity, self.origin, arguments)
         rows, node, shape = select_rows(Selection(target), nodes, arguments, test)
         index = selection.output_index(selection.computed(rows.rows(node), self.entity.name))
         return Member(index, WHOLE_ROW, shape, False)
 
     def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> CompiledField:
-        rows, node, shape = select_rows(_keyed(compiler, self.entity), nodes, arguments, None)
+        source, _ = rows_of(RowSource(compiler, None), self.entity, self.origin, arguments)
+        rows, node, shape = select_rows(Selection(source), nodes, arguments, None)
         return CompiledField(name, nodes, rows.query(node), shape, False, lambda fetched: fetched,
                              frozenset(compiler.tables))
 
@@ -98,19 +99,11 @@ class KeyField(SchemaField):
 def row_field(compiler: Compiler, name: str, nodes: Sequence[FieldNode], entity: Entity,
               test: Callable[[RowSource], plan.Expression | None]) -> CompiledField:
     """A root field with the single row that passes the test."""
-    rows = _keyed(compiler, entity)
+    rows = Selection(RowSource(compiler, entity))
     shape = compiler.object(rows, rows.source, compiler.schema.object_type(entity), nodes)
     node = rows.node(test(rows.source), (), None, None)
     return CompiledField(name, nodes, rows.query(node), shape, True, lambda fetched: fetched[0] if fetched else None,
                          frozenset(compiler.tables))
-
-
-def _keyed(compiler: Compiler, entity: Entity) -> Selection:
-    """Rows of a root field. They begin with their ROW_KEY if the compiler's `has_keys` is set."""
-    rows = Selection(RowSource(compiler, entity))
-    if compiler.has_keys:
-        rows.output_index(rows.source.column(plan.ROW_KEY))
-    return rows
 
 
 def key_test(source: RowSource, key: Key, arguments: Arguments) -> plan.Expression:
@@ -132,8 +125,7 @@ def select_rows(rows: Selection, nodes: Sequence[FieldNode], arguments: Argument
     before = Selection(source)
     order = order_of(before, arguments.get("orderBy") or ())
     node = rows.node(compiler.builder.both(test, where(source, arguments.get("where"))), order,
-                     _row_count(compiler, arguments.get("limit")), _count(compiler.builder, arguments.get("offset")),
-                     before)
+                     row_count(compiler, arguments), rows_skipped(compiler, arguments), before)
     return rows, node, compiler.list_shape(shape)
 
 
@@ -141,9 +133,13 @@ def _count(builder: Builder, count: Any) -> plan.Expression | None:
     return None if count is None else value_of(builder, count, INT)
 
 
-def _row_count(compiler: Compiler, limit: Any) -> plan.Expression | None:
+def rows_skipped(compiler: Compiler, arguments: Arguments) -> plan.Expression | None:
+    return _count(compiler.builder, arguments.get("offset"))
+
+
+def row_count(compiler: Compiler, arguments: Arguments) -> plan.Expression | None:
     """How many rows to read: at most one more than the limits allow, which is enough to see that there are too many."""
-    builder, most = compiler.builder, compiler.meter.limits.page_rows
+    builder, most, limit = compiler.builder, compiler.meter.limits.page_rows, arguments.get("limit")
     if most is None or isinstance(limit, int):
         return _count(builder, limit)
     enough = builder.literal(most + 1)

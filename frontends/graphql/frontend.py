@@ -20,6 +20,7 @@ from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ObjectShape, ValueShape
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.query.live import BoundQuery, LiveQuery
+from phantomdb.core.query.planning.facts import CONTEXT, facts
 from phantomdb.core.query.session import StalePlan
 from phantomdb.core.query.values.parameters import own_values
 from phantomdb.core.tables.subscription import Subscription
@@ -32,6 +33,7 @@ from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.operations import CompiledOperation, Operation, Request, select_operation
 from phantomdb.frontends.graphql.resolvers import CompiledResolver, resolver
 from phantomdb.frontends.graphql.schema import Schema
+from phantomdb.frontends.graphql.stored import digest_of
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
@@ -91,12 +93,13 @@ class GraphqlFrontend:
 
 
 class GraphqlSession:
-    """GraphQL in one core session. `limits`: of each request."""
+    """GraphQL in one core session. `limits`: of each request. `stored`: by default those of the database."""
 
     def __init__(self, session: Session) -> None:
         self.session = session
         self.limits = Limits()
         self._cache = session.engine.shared(GraphqlCache, session.engine)
+        self.stored = self._cache.stored
         self._lifts = session.engine.shortcuts.are_on
 
     @property
@@ -123,7 +126,10 @@ class GraphqlSession:
 
     def persist(self, text: str) -> str:
         """Stores a document and returns its SHA-256 in hexadecimal, which requests may send in its place."""
-        return self._cache.persist(text)
+        try:
+            return self.stored.add(text)
+        except GraphQLError:                                 # its requests will report that
+            return digest_of(text)
 
     # ---------------------------------------------------------------- requests
 
@@ -147,7 +153,7 @@ class GraphqlSession:
             try:
                 variables = cast("Mapping[str, Any]", own_values(variables)) if variables else variables
                 cached = self._cache.of(self.session, self.limits, is_new=is_new)
-                document = self._cache.text_of(text, extensions, self.limits)
+                document = self._cache.text_of(text, extensions, self.limits, self.stored)
                 lifted = _lift(cached, document, variables or {}, operation_name) if self._lifts else None
                 if lifted is not None and (may_change or not lifted[0].is_mutation):
                     return _with_locations(self._run(cached, *lifted), document)
@@ -258,7 +264,7 @@ class GraphqlSession:
         shortcuts = session.engine.shortcuts
         if session.rows is not None:
             shortcuts.missed("graphql_transaction")
-        elif len(fields) != 1 or fields[0].query is None:
+        elif len(fields) != 1 or fields[0].query is None or facts(fields[0].query.plan).traits & CONTEXT:
             shortcuts.missed("graphql_fields")
         elif not shortcuts.are_on or session.statement_timeout_s is not None or self.limits.timeout_s is not None or (
                 session.only_executor is not None or session.executor.profiles is not None):

@@ -5,6 +5,7 @@
     input FlightOrder  @oneOf { miles: SortOrder  airline: AirlineOrder  bookingAggregate: BookingAggregateOrder }
     input FlightInsert { miles: Int  airline: AirlineInsert  booking: [BookingInsert!] }
     input FlightSet    { miles: Int  airline: AirlineSetOne  booking: BookingSetMany }
+    input FlightInc    { miles: Int }
     input AirlineSetOne  @oneOf { insert: AirlineInsert  connect: AirlineWhere  update: AirlineSet  delete: Boolean }
     input BookingSetMany { insert: [BookingInsert!]  connect: [BookingWhere!]  update: [BookingSetSome!]
                            delete: BookingWhere }
@@ -17,13 +18,16 @@ from typing import Any
 
 from graphql import (
     GraphQLArgument, GraphQLBoolean, GraphQLEnumType, GraphQLEnumValue, GraphQLInputField, GraphQLInputObjectType,
-    GraphQLInt, GraphQLList, GraphQLNamedType, GraphQLNonNull, GraphQLString,
+    GraphQLInt, GraphQLList, GraphQLNamedType, GraphQLNonNull, GraphQLScalarType, GraphQLString,
 )
 
-from phantomdb.core.values import INT, Kind, Type
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.values import INT, TEXT, Enumeration, Kind, Type
 from phantomdb.frontends.graphql.aggregate_functions import FUNCTIONS, result_types, type_kind
 from phantomdb.frontends.graphql.conditions import AT, PATH_OPERATORS, Operator, operators_of
-from phantomdb.frontends.graphql.model import AGGREGATE, Attribute, Entity, Key, Relation
+from phantomdb.frontends.graphql.enums import STANDS_FOR, Labels, has_names
+from phantomdb.frontends.graphql.model import AGGREGATE, Attribute, Entity, Key, Relation, TypeNames, full_name
+from phantomdb.frontends.graphql.names import type_name
 from phantomdb.frontends.graphql.scalars import ALL_SCALARS, JSON_SCALAR, output_type, scalar_of
 
 # (is it descending, do NULLs come first)
@@ -38,8 +42,9 @@ SORT_ORDER = GraphQLEnumType("SortOrder", {
 class Inputs:
     """The input types of all entities, each built when first used."""
 
-    def __init__(self, entities: Mapping[int, Entity]) -> None:
-        self._entities = entities
+    def __init__(self, catalog: Catalog, entities: Mapping[int, Entity], types: TypeNames) -> None:
+        self._catalog, self._entities, self._names = catalog, entities, types
+        self._enums: dict[int, Labels | None] = {}           # by id of the enumeration
         self._types_by_name: dict[str, GraphQLInputObjectType] = {}
         self._group_orders: dict[int, GraphQLInputObjectType] = {}           # by id of the table
         self._conditions: dict[int, dict[str, GraphQLInputField]] = {}       # on aggregates, by id of the table
@@ -49,6 +54,46 @@ class Inputs:
         name = entity.types.of(entity, kind, path)
         if name not in self._types_by_name:
             self._types_by_name[name] = GraphQLInputObjectType(name, fields, **more)
+        return self._types_by_name[name]
+
+    # ---------------------------------------------------------------- values
+
+    def value_type(self, type_: Type) -> Any:
+        """The nullable type of a value, in requests and in responses."""
+        if type_.element is not None:
+            return GraphQLList(self.value_type(type_.element))
+        return self._enum(type_) or output_type(type_)
+
+    def key_arguments(self, key: Key) -> dict[str, GraphQLArgument]:
+        return {item.name: GraphQLArgument(GraphQLNonNull(self.value_type(item.type))) for item in key.attributes}
+
+    def _enum(self, type_: Type) -> Labels | None:
+        """The enum of a type, or of its elements."""
+        while type_.element is not None:
+            type_ = type_.element
+        if type_.enumeration is None:
+            return None
+        number = type_.enumeration.id
+        if number not in self._enums:
+            current = self._catalog.get(number)
+            self._enums[number] = None if not isinstance(current, Enumeration) or not has_names(current) else Labels(
+                enum_name(self._catalog, self._names, current, ""), {label: label for label in current.labels},
+                extensions={STANDS_FOR: GraphQLString})
+        return self._enums[number]
+
+    def _value_where(self, type_: Type) -> GraphQLInputObjectType:
+        """Conditions on a value: IntWhere, StringWhere, IntListWhere, PriorityWhere, ..."""
+        is_array, enum = type_.kind is Kind.ARRAY, self._enum(type_)
+        plain = _scalar_where(scalar_of(type_).type, is_array)
+        if enum is None:
+            return plain
+        while type_.element is not None:
+            type_ = type_.element
+        assert type_.enumeration is not None
+        name = enum_name(self._catalog, self._names, type_.enumeration, "ListWhere" if is_array else "Where")
+        if name not in self._types_by_name:
+            self._types_by_name[name] = GraphQLInputObjectType(
+                name, _tests(operators_of(TEXT, is_array), _operands(enum, is_array)), extensions={STANDS_FOR: plain})
         return self._types_by_name[name]
 
     # ---------------------------------------------------------------- filters and orders of rows
@@ -87,7 +132,7 @@ class Inputs:
         return self._once("Order", entity, fields, is_one_of=True)
 
     def _attribute_where(self, entity: Entity, item: Attribute) -> GraphQLInputObjectType:
-        return value_where(item.type) if not item.members else self._once(
+        return self._value_where(item.type) if not item.members else self._once(
             "Where", entity,
             lambda: {inner.name: GraphQLInputField(self._attribute_where(entity, inner)) for inner in item.members},
             item.path)
@@ -136,11 +181,11 @@ class Inputs:
     def _aggregate_conditions(self, entity: Entity) -> dict[str, GraphQLInputField]:
         """Conditions on the count, and on each function's result for each attribute that it takes."""
         if entity.relation.id not in self._conditions:
-            fields = {"count": GraphQLInputField(value_where(INT))}
+            fields = {"count": GraphQLInputField(self._value_where(INT))}
             for function in FUNCTIONS:
                 if results := result_types(function, entity):
                     fields[function] = GraphQLInputField(self._once(f"Group{type_kind(function)}Where", entity, {
-                        name: GraphQLInputField(value_where(type_)) for name, type_ in results.items()}))
+                        name: GraphQLInputField(self._value_where(type_)) for name, type_ in results.items()}))
             self._conditions[entity.relation.id] = fields
         return self._conditions[entity.relation.id]
 
@@ -149,11 +194,11 @@ class Inputs:
     def insert(self, entity: Entity) -> GraphQLInputObjectType:
         """A new row, with new rows of its relations."""
         def fields() -> dict[str, GraphQLInputField]:
-            referring = {item.column for relation in entity.relations.values() if not relation.is_list
+            referring = {item.column for relation in writable_relations(entity).values() if not relation.is_list
                          for item in relation.attributes}
             input_fields = {}
             for item in writable(entity):
-                type_ = output_type(item.type)
+                type_ = self.value_type(item.type)
                 is_required = not entity.is_collection and item.column not in referring and not item.is_nullable and (
                     not _has_default(entity, item))
                 input_fields[item.name] = GraphQLInputField(GraphQLNonNull(type_) if is_required else type_,
@@ -168,10 +213,22 @@ class Inputs:
     def set(self, entity: Entity) -> GraphQLInputObjectType:
         """New values of a row, and what to do with the rows of its relations."""
         def fields() -> dict[str, GraphQLInputField]:
-            return {**{item.name: GraphQLInputField(output_type(item.type)) for item in writable(entity)},
+            return {**{item.name: GraphQLInputField(self.value_type(item.type)) for item in writable(entity)},
                     **{name: GraphQLInputField((self._set_many if relation.is_list else self._set_one)(
                         self._entities[relation.target])) for name, relation in writable_relations(entity).items()}}
         return self._once("Set", entity, fields)
+
+    def changes(self, entity: Entity) -> dict[str, Any]:
+        """The types of `set` and `inc`. `set` is required where there is no `inc`."""
+        increments = self._increments(entity)
+        return {"set": GraphQLNonNull(self.set(entity))} if increments is None else {
+            "set": self.set(entity), "inc": increments}
+
+    def _increments(self, entity: Entity) -> GraphQLInputObjectType | None:
+        """What to add to the numbers of a row; None: it has none."""
+        fields = {item.name: GraphQLInputField(output_type(item.type)) for item in writable(entity)
+                  if item.type.is_number and (item.path or not entity.is_collection)}
+        return self._once("Inc", entity, fields, description="Added to the values that are there.") if fields else None
 
     def _set_one(self, entity: Entity) -> GraphQLInputObjectType:
         """What to do with the single row of a relation."""
@@ -188,7 +245,7 @@ class Inputs:
 
         some = self._once("SetSome", entity, lambda: {
             "where": GraphQLInputField(GraphQLNonNull(self.where(entity))),
-            "set": GraphQLInputField(GraphQLNonNull(self.set(entity)))})
+            **{name: GraphQLInputField(type_) for name, type_ in self.changes(entity).items()}})
         return self._once("SetMany", entity, lambda: {
             "insert": GraphQLInputField(several(self.insert(entity)), description="New rows."),
             "connect": GraphQLInputField(several(self.where(entity)), description="Each: the one row that passes."),
@@ -196,8 +253,8 @@ class Inputs:
             "delete": GraphQLInputField(self.where(entity), description="Those of its rows that pass; {}: all.")})
 
 
-def key_arguments(key: Key) -> dict[str, GraphQLArgument]:
-    return {item.name: GraphQLArgument(GraphQLNonNull(output_type(item.type))) for item in key.attributes}
+def enum_name(catalog: Catalog, types: TypeNames, enumeration: Enumeration, kind: str) -> str:
+    return types.named(enumeration.id, type_name(full_name(catalog, enumeration)), kind)
 
 
 def writable(entity: Entity) -> list[Attribute]:
@@ -211,7 +268,8 @@ def writable(entity: Entity) -> list[Attribute]:
 
 def writable_relations(entity: Entity) -> dict[str, Relation]:
     """Relations whose rows a request may write together with a row: all except references to several rows."""
-    return {name: relation for name, relation in entity.relations.items() if not (relation.refers and relation.is_list)}
+    return {name: relation for name, relation in entity.relations.items()
+            if relation.is_writable and not (relation.refers and relation.is_list)}
 
 
 def _has_default(entity: Entity, item: Attribute) -> bool:
@@ -219,25 +277,23 @@ def _has_default(entity: Entity, item: Attribute) -> bool:
     return column.default is not None or column.sequence is not None
 
 
-@cache
-def value_where(type_: Type) -> GraphQLInputObjectType:
-    """Conditions on a value: IntWhere, StringWhere, IntListWhere, ..."""
-    return _value_where(scalar_of(type_).type, type_.kind is Kind.ARRAY)
-
-
 def common_types() -> list[GraphQLNamedType]:
     """The types that belong to no table."""
     return [item for scalar in ALL_SCALARS for item in (
-        scalar.graphql, _value_where(scalar.type, False), _value_where(scalar.type, True))]
+        scalar.graphql, _scalar_where(scalar.type, False), _scalar_where(scalar.type, True))]
+
+
+def _operands(one: GraphQLScalarType | Labels, is_array: bool) -> dict[str, Any]:
+    """The type of an operand, by Operator.takes."""
+    return {"value": GraphQLList(one) if is_array else one, "one": one, "list": GraphQLList(GraphQLNonNull(one)),
+            "boolean": GraphQLBoolean, "text": GraphQLString, "json": JSON_SCALAR,
+            "texts": GraphQLList(GraphQLNonNull(GraphQLString))}
 
 
 @cache
-def _value_where(type_: Type, is_array: bool) -> GraphQLInputObjectType:
+def _scalar_where(type_: Type, is_array: bool) -> GraphQLInputObjectType:
     scalar = scalar_of(type_).graphql
-    several = GraphQLList(GraphQLNonNull(scalar))
-    takes: dict[str, Any] = {
-        "value": GraphQLList(scalar) if is_array else scalar, "one": scalar, "list": several, "boolean": GraphQLBoolean,
-        "text": GraphQLString, "json": JSON_SCALAR, "texts": GraphQLList(GraphQLNonNull(GraphQLString))}
+    takes = _operands(scalar, is_array)
     fields = _tests(operators_of(type_, is_array), takes)
     if scalar is JSON_SCALAR and not is_array:
         path = GraphQLInputField(GraphQLNonNull(takes["texts"]), description="Names of members.")

@@ -64,6 +64,12 @@ class Meter:
             _require(count, self.limits.page_rows, PAGE_TOO_LARGE, "rows in one list")
         self._rows *= count if isinstance(count, int) else ASSUMED_ROWS
 
+    def add_values(self, count: Any) -> None:
+        """Counts a list of values, which has no fields below it."""
+        self.add_list(count)
+        self._cost += self._rows
+        _require(self._cost, self.limits.cost, TOO_COSTLY, "values that the response may have")
+
     @property
     def check_page(self) -> Callable[[list[Any]], list[Any]] | None:
         """A function that returns a list unchanged, or raises an error if it has too many rows."""

@@ -8,7 +8,7 @@
 
 A relation to a single row has the name of the column without "_id"; if there is no such column or the name is taken,
 the name of the target "By" the columns (airlineByCode). A relation to many rows has the name of the other table, with
-"By" the columns if that table has several keys to this one.
+"By" the columns if that table has several keys to this one. Views have the relations that views.py finds.
 
 Derived names may collide: the table member_groups and the groups of member are both memberGroups. The older of the two,
 by its id in the catalog, keeps the name; the other gets a number at its end.
@@ -23,12 +23,16 @@ from typing import Any
 
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, FLEXIBLE_FIELDS, FLEXIBLE_KEY, IndexState, Place, Table, View
+from phantomdb.core.catalog.objects import (
+    DEFAULT_SCHEMA, FLEXIBLE_FIELDS, FLEXIBLE_KEY, Function, IndexState, Place, Table, View,
+)
+from phantomdb.core.catalog.references import Relation as Reference
 from phantomdb.core.catalog.references import all_relations, is_unique
 from phantomdb.core.query.plan import ROW_KEY
 from phantomdb.core.tables.fields import Field, KnownFields, fields_of_collection
-from phantomdb.core.values import ANY, JSON, Type
+from phantomdb.core.values import ANY, JSON, Composite, Enumeration, Type
 from phantomdb.frontends.graphql.names import Names, field_name, spelled, type_name
+from phantomdb.frontends.graphql.views import references_of_views
 
 # Types of every schema. The type of a table with such a name ends with an underscore.
 RESERVED_TYPES = frozenset({
@@ -75,6 +79,17 @@ class Relation:
     is_list: bool
     is_nullable: bool
     refers: bool                         # whether the reference leads from this entity to the target
+    is_writable: bool = True             # whether mutations may contain its rows
+
+
+@dataclass(frozen=True, slots=True)
+class Record:
+    """Rows that only functions return: of a composite type, or of OUT parameters."""
+
+    id: int
+    name: str
+    column_names: tuple[str, ...]
+    column_types: tuple[Type, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,9 +123,13 @@ class TypeNames:
         return None if owner is None else owner[0]
 
     def of(self, entity: Entity, kind: str, path: tuple[str, ...] = ()) -> str:
-        owner = entity.relation.id, kind, path
+        return self.named(entity.relation.id, entity.base_type, kind, path)
+
+    def named(self, number: int, base: str, kind: str, path: tuple[str, ...] = ()) -> str:
+        """The name of a type that belongs to the catalog's object `number`."""
+        owner = number, kind, path
         if owner not in self._names:
-            wanted = entity.base_type + (type_name("_".join(path)) if path else "") + kind
+            wanted = base + (type_name("_".join(path)) if path else "") + kind
             names = itertools.chain([wanted], (f"{wanted}{number}" for number in itertools.count(2)))
             self._names[owner] = next(name for name in names if self._owners.setdefault(name, owner) == owner)
         return self._names[owner]
@@ -118,10 +137,10 @@ class TypeNames:
 
 @dataclass(slots=True, eq=False)
 class Entity:
-    """A table, view or collection. `full_name`: with its schema. `fields`: the names of its fields in Query and
+    """A table, view, collection or record. `full_name`: with its schema. `fields`: the names of its fields in Query and
     Subscription, by ROWS_FIELDS, DELTAS and the index of a key. `keys`: the primary key first, if there is one."""
 
-    relation: Table | View
+    relation: Table | View | Record
     full_name: str
     types: TypeNames
     attributes: dict[str, Attribute] = field(default_factory=dict)
@@ -182,20 +201,24 @@ class Entity:
         self.keys.append(Key(taken.take(_by(items)), items, index))
 
 
-def entities(catalog: Catalog, database: str, known: Callable[[Table], KnownFields], taken: Iterable[str] = (),
+def full_name(catalog: Catalog, item: Table | View | Function | Composite | Enumeration) -> str:
+    """The name, behind that of its schema unless this is the default one."""
+    schema = catalog.schema_by_id(item.schema).name
+    return item.name if schema == DEFAULT_SCHEMA else f"{schema}_{item.name}"
+
+
+def entities(catalog: Catalog, database: str, known: Callable[[Table], KnownFields], types: TypeNames, names: Names,
              before: Mapping[int, Entity] | None = None) -> dict[int, Entity]:
-    """All tables, views and collections of a database, by id. `taken`: names of other fields of Query. `before`: the
-    entities of another catalog, whose attributes serve for the tables that are the same."""
+    """All tables, views and collections of a database, by id. Their names are taken from `types`, and from `names`,
+    those of Query's fields. `before`: the entities of another catalog, whose attributes serve for equal tables."""
     by_id: dict[int, Entity] = {}
-    types = TypeNames()
     of_database = catalog.database(database)
     for schema in [] if of_database is None else catalog.schemas(of_database.id):
         everything: list[Table | View] = [*catalog.tables(schema.id), *catalog.views(schema.id)]
         for relation in everything:
-            full = relation.name if schema.name == DEFAULT_SCHEMA else f"{schema.name}_{relation.name}"
-            entity = by_id[relation.id] = Entity(relation, full, types)
+            entity = by_id[relation.id] = Entity(relation, full_name(catalog, relation), types)
             if isinstance(relation, View):
-                _add_view(entity, relation)
+                add_view_columns(entity, relation)
             elif relation.is_flexible:
                 _add_fields(entity, known(relation))
             elif before and (old := before.get(relation.id)) is not None and old.relation is relation:
@@ -205,7 +228,7 @@ def entities(catalog: Catalog, database: str, known: Callable[[Table], KnownFiel
     for kinds in (_TYPES, _TYPES_OF_RELATIONS):
         for number in sorted(by_id):
             types.claim(by_id[number], kinds)
-    _name_fields(by_id, Names((*RESERVED_FIELDS, "_changes", *taken)))
+    _name_fields(by_id, names)
     _add_relations(catalog, by_id)
     return by_id
 
@@ -236,7 +259,7 @@ def _name_fields(by_id: dict[int, Entity], names: Names) -> None:
             entity.fields[key.index] = names.take(entity.name + key.name)
 
 
-def _add_view(entity: Entity, view: View) -> None:
+def add_view_columns(entity: Entity, view: View | Record) -> None:
     for position, (name, type_) in enumerate(zip(_names(view.column_names), view.column_types, strict=True)):
         entity.attributes[name] = Attribute(name, type_, True, position)
 
@@ -336,6 +359,28 @@ def _add_relations(catalog: Catalog, by_id: dict[int, Entity]) -> None:
             name += _by(others)
         name = names[reference.target.id].take(name, endings)
         entity.relations[name] = Relation(name, reference.table.id, ends, others, is_list, True, False)
+    _add_relations_of_views(catalog, known, by_id, names)
+
+
+def _add_relations_of_views(catalog: Catalog, known: Sequence[Reference], by_id: dict[int, Entity],
+                            names: Mapping[int, Names]) -> None:
+    """They are named after those of tables, and so take no name of these."""
+    relations = [entity.relation for _, entity in sorted(by_id.items()) if not isinstance(entity.relation, Record)]
+    references = list(references_of_views(catalog, known, relations))
+    counts = Counter((source.relation, target.relation) for source, target in references)
+    for refers in (True, False):
+        for source, target in references:
+            own, far = (source, target) if refers else (target, source)
+            entity, other = by_id[own.relation], by_id[far.relation]
+            ends, others = _ends(entity, map(Place, own.columns)), _ends(other, map(Place, far.columns))
+            endings, taken = ("",) if far.is_unique else ROWS_FIELDS, names[own.relation]
+            is_table = isinstance(other.relation, Table) and other.relation.materialized is None
+            name = _stem(ends) if refers and is_table else other.base_name
+            if not name or not taken.is_free(name, endings) or (
+                    name == other.base_name and counts[source.relation, target.relation] > 1):
+                name = other.base_name + _by(ends if refers else others)
+            name = taken.take(name, endings)
+            entity.relations[name] = Relation(name, far.relation, ends, others, not far.is_unique, True, refers, False)
 
 
 def _ends(entity: Entity, locations: Iterable[Place]) -> tuple[Attribute, ...]:

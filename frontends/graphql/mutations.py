@@ -1,7 +1,7 @@
 """Mutations: write rows with core's writers, and read them back with a query.
 
     insertFlight(rows: [{id: 9  airline: {code: "ZZ" ...}  booking: [{...}]}]) { id airline { name } }
-    updateFlight(where: {...}, set: {miles: 5}) { ... }        updateFlightById(id: 9, set: {...}) { ... }
+    updateFlight(where: {...}, set: {miles: 5}) { ... }        updateFlightById(id: 9, inc: {miles: 1}) { ... }
     upsertFlight(rows: [{id: 9 ...}], by: ID) { ... }          new rows, or new values for rows with the same key
     deleteFlight(where: {...}) { ... }                         deleteFlightById(id: 9) { ... }
 
@@ -29,14 +29,13 @@ from phantomdb.frontends.graphql.compiler import (
     SCHEMA_FIELD, Arguments, Compiler, RowSource, Run, SchemaField, Selection,
 )
 from phantomdb.frontends.graphql.fields import key_test, require_conditions, where
-from phantomdb.frontends.graphql.inputs import key_arguments
 from phantomdb.frontends.graphql.library import VariableValues, argument, get_argument_values
 from phantomdb.frontends.graphql.model import Entity, Key
 from phantomdb.frontends.graphql.names import Names
 from phantomdb.frontends.graphql.schema_base import SchemaBase
-from phantomdb.frontends.graphql.writing import MutationWriter
+from phantomdb.frontends.graphql.writing import MutationWriter, changes_of
 
-WRITTEN_ARGUMENTS = ("rows", "set")      # read when a mutation runs: no plan depends on them
+WRITTEN_ARGUMENTS = ("rows", "set", "inc")   # read when a mutation runs: no plan depends on them
 
 
 def mutations(schema: SchemaBase, entity: Entity) -> list[tuple[int, str, GraphQLField]]:
@@ -56,9 +55,9 @@ def mutations(schema: SchemaBase, entity: Entity) -> list[tuple[int, str, GraphQ
         return GraphQLArgument(GraphQLNonNull(GraphQLList(GraphQLNonNull(type_))))
 
     wanted = GraphQLArgument(GraphQLNonNull(inputs.where(entity)), description="{} for all rows.")
-    values = GraphQLArgument(GraphQLNonNull(inputs.set(entity)))
+    changes = {name: GraphQLArgument(type_) for name, type_ in inputs.changes(entity).items()}
     add("insert", {"rows": several(inputs.insert(entity))})
-    add("update", {"where": wanted, "set": values})
+    add("update", {"where": wanted, **changes})
     add("delete", {"where": wanted})
     deferrable = {index.id for index in entity.table.indexes if index.is_deferrable}
     taken = Names()
@@ -69,8 +68,8 @@ def mutations(schema: SchemaBase, entity: Entity) -> list[tuple[int, str, GraphQ
         add("upsert", {"rows": several(inputs.set(entity)), "by": argument(
             GraphQLNonNull(by), next(iter(names)), "The key that tells whether the row exists.")})
     for key in entity.keys:
-        add("update", {**key_arguments(key), "set": values}, key)
-        add("delete", key_arguments(key), key)
+        add("update", {**inputs.key_arguments(key), **changes}, key)
+        add("delete", inputs.key_arguments(key), key)
     return fields
 
 
@@ -138,7 +137,7 @@ class CompiledMutation:
             case "upsert":
                 keys = [key for key, _ in writer.upsert(entity, arguments["rows"], arguments["by"])]
             case "update":
-                keys = writer.update(entity, [row[0] for row in rows], arguments["set"])
+                keys = writer.update(entity, [row[0] for row in rows], *changes_of(arguments))
             case _:
                 kept = writer.delete(entity, [row[0] for row in rows])
                 rows = [row for row in rows if row[0] not in kept]

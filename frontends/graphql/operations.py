@@ -26,6 +26,7 @@ from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.graphql.compiler import SCHEMA_FIELD, WHOLE_ROW, Compiler
 from phantomdb.frontends.graphql.connections import PAGE_ARGUMENTS
+from phantomdb.frontends.graphql.enums import lenient
 from phantomdb.frontends.graphql.errors import (
     BAD_USER_INPUT, DOCUMENT_TOO_LARGE, INTROSPECTION_DISABLED, OPERATION_NOT_FOUND, PARSE_FAILED, VALIDATION_FAILED,
     RequestError,
@@ -39,6 +40,7 @@ from phantomdb.frontends.graphql.schema import Schema
 from phantomdb.frontends.graphql.slots import with_slots
 
 CACHED_FORMS = 100                       # of one operation
+_RULES = tuple(map(lenient, RULES))
 _INTROSPECTION = ("__schema", "__type")
 
 
@@ -186,7 +188,7 @@ def read_operations(schema: Schema, text: str) -> dict[str, Operation]:
 
 def operations_of(schema: Schema, document: DocumentNode) -> dict[str, Operation]:
     """The same for a parsed document. RequestError."""
-    errors = validate(schema.graphql, document, RULES)
+    errors = validate(schema.graphql, document, _RULES)
     if errors:
         raise RequestError(errors if schema.limits.introspection else without_suggestions(errors), VALIDATION_FAILED)
     fragments = {node.name.value: node for node in document.definitions if isinstance(node, FragmentDefinitionNode)}

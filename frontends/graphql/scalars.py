@@ -42,7 +42,7 @@ from phantomdb.core.query.values import casts
 from phantomdb.core.query.values.json import write_json
 from phantomdb.core.values import (
     BIGINT, BOOL, BYTES, DATE, DOUBLE, INT, INTERVAL, JSON, JSON_NULL, NUMERIC, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ,
-    UUID_TYPE, Interval, Kind, Type,
+    UUID_TYPE, Interval, Kind, Type, array,
 )
 from phantomdb.frontends.graphql.library import scalar_type
 
@@ -205,6 +205,11 @@ def scalar_of(type_: Type) -> Scalar:
 def output_type(type_: Type) -> Any:
     """The nullable GraphQL type."""
     return scalar_of(type_).graphql if type_.element is None else GraphQLList(output_type(type_.element))
+
+
+def input_type(type_: Type) -> Type:
+    """The type of a request's value for a column or parameter of this type."""
+    return scalar_of(type_).type if type_.element is None else array(input_type(type_.element))
 
 
 def shape_of(type_: Type) -> JsonShape:

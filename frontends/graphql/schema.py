@@ -31,21 +31,25 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.tables.fields import KnownFields
 from phantomdb.core.values import TIMESTAMPTZ
 from phantomdb.frontends.graphql.aggregates import Aggregates
+from phantomdb.frontends.graphql.calls import Origin
 from phantomdb.frontends.graphql.compiler import SCHEMA_FIELD
 from phantomdb.frontends.graphql.connections import Connections
 from phantomdb.frontends.graphql.explain import EXPLAIN
 from phantomdb.frontends.graphql.fields import AttributeField, KeyField, RowField, RowsField
-from phantomdb.frontends.graphql.inputs import common_types, key_arguments
+from phantomdb.frontends.graphql.functions import function_arguments, function_field
+from phantomdb.frontends.graphql.inputs import common_types, enum_name
 from phantomdb.frontends.graphql.lazy import LazySchema
-from phantomdb.frontends.graphql.limits import Limits
-from phantomdb.frontends.graphql.model import DELTAS, NODE_ID, ROWS_FIELDS, Entity, Relation, entities, renewed_entities
+from phantomdb.frontends.graphql.model import (
+    DELTAS, NODE_ID, RESERVED_FIELDS, ROWS_FIELDS, Entity, TypeNames, entities, renewed_entities,
+)
 from phantomdb.frontends.graphql.mutations import mutation_names, mutations
 from phantomdb.frontends.graphql.names import Names
 from phantomdb.frontends.graphql.nodes import NODE, id_field, node_field
 from phantomdb.frontends.graphql.objects import object_field
 from phantomdb.frontends.graphql.resolvers import Resolver, ResolverField, computed_field
-from phantomdb.frontends.graphql.scalars import JSON_SCALAR, output_type, scalar_of
-from phantomdb.frontends.graphql.schema_base import SchemaBase
+from phantomdb.frontends.graphql.routines import Routine, functions_of, routines
+from phantomdb.frontends.graphql.scalars import JSON_SCALAR, scalar_of
+from phantomdb.frontends.graphql.schema_base import Audience, SchemaBase
 from phantomdb.frontends.graphql.subscriptions import LiveField, changes_field, steps_field
 
 _MOMENT = scalar_of(TIMESTAMPTZ).graphql
@@ -55,8 +59,8 @@ _PATH = {"path": GraphQLArgument(GraphQLList(GraphQLNonNull(GraphQLString)))}   
 
 
 class _RootNames:
-    """The names of the root types' fields, each with the id of its table. They do not depend on the fields of
-    documents."""
+    """The names of the root types' fields, each with the id of its table or function. They do not depend on the
+    fields of documents."""
 
     def __init__(self, entities: Mapping[int, Entity], functions: Iterable[str]) -> None:
         """`functions`: names of other fields of Mutation."""
@@ -74,12 +78,38 @@ class _RootNames:
         self.mutations_of: dict[int, list[str]] = {number: [] for number in entities}
         for name, number in self.mutations.items():
             self.mutations_of[number].append(name)
+        self._taken_mutations = names
+        self.routines: dict[int, Routine] = {}               # root fields, by id of the function
+        self.computed: dict[int, list[Routine]] = {}         # by id of the entity that has the fields
+
+    def add_objects(self, catalog: Catalog, database: str, entities: Mapping[int, Entity], types: TypeNames,
+                    queries: Names) -> None:
+        """Names enums and functions, in the order of their age. `queries`: the names that Query has so far."""
+        found = catalog.database(database)
+        for schema in [] if found is None else catalog.schemas(found.id):
+            for enumeration in sorted(catalog.enumerations(schema.id), key=lambda item: item.id):
+                for kind in ("", "Where", "ListWhere"):
+                    enum_name(catalog, types, enumeration, kind)
+        functions = functions_of(catalog, database)
+        for routine in routines(catalog, functions, entities, types, queries, self._taken_mutations) if functions \
+                else ():
+            number = routine.function.id
+            if routine.entity is not None:
+                types.of(routine.entity, "")
+            if routine.owner is not None:
+                self.computed.setdefault(routine.owner.relation.id, []).append(routine)
+                continue
+            self.routines[number] = routine
+            (self.mutations if routine.is_mutation else self.rows).update(
+                {routine.name + ending: number for ending in routine.endings})
+            if routine.endings == ROWS_FIELDS:
+                self.deltas[routine.name + DELTAS] = number
 
 
 class Schema(SchemaBase):
     """The schema of one catalog."""
 
-    def __init__(self, catalog: Catalog, database: str, known: Callable[[Table], KnownFields], limits: Limits,
+    def __init__(self, catalog: Catalog, audience: Audience, known: Callable[[Table], KnownFields],
                  resolvers: Sequence[Resolver] = (), previous: Schema | None = None) -> None:
         """`previous`: an earlier schema with the same resolvers, whose unchanged parts are reused."""
         self._resolvers = resolvers
@@ -90,14 +120,15 @@ class Schema(SchemaBase):
         by_id = None if previous is None or previous.catalog is not catalog else renewed_entities(
             previous.entities, previous._known, remembered)
         if by_id is None or previous is None:
-            by_id = entities(catalog, database, remembered,
-                             [resolver.name for resolver in resolvers if resolver.owner == "Query"],
+            types, queries = TypeNames(), Names((*RESERVED_FIELDS, "_changes", *self._resolver_fields("Query")))
+            by_id = entities(catalog, audience.database, remembered, types, queries,
                              None if previous is None else previous.entities)
             self._names = _RootNames(by_id, self._resolver_fields("Mutation"))
+            self._names.add_objects(catalog, audience.database, by_id, types, queries)
         else:
-            self._names = previous._names
-        super().__init__(catalog, limits, by_id,
-                         LazySchema([*specified_directives, EXPLAIN], self._owner_of, common_types))
+            self._names, types = previous._names, previous.types
+        super().__init__(catalog, audience, by_id, types,
+                         LazySchema([*specified_directives, EXPLAIN], types.owner, common_types))
         # their known fields may change without a change of the catalog
         self.has_collections = any(entity.is_collection for entity in by_id.values())
         self._objects: dict[int, GraphQLObjectType] = {}
@@ -113,10 +144,6 @@ class Schema(SchemaBase):
         self.graphql.subscription_type = self.graphql.root(
             "Subscription", {**names, **self._names.deltas, "_changes": _NOBODY}, self._subscription)
 
-    def _owner_of(self, type_name: str) -> int | None:
-        first = next(iter(self.entities.values()), None)
-        return None if first is None else first.types.owner(type_name)
-
     def object_type(self, entity: Entity) -> GraphQLObjectType:
         cached = self._objects.get(entity.relation.id)
         return self._objects.setdefault(entity.relation.id, self._object(entity)) if cached is None else cached
@@ -127,11 +154,15 @@ class Schema(SchemaBase):
         """The fields that both Query and Subscription have for an entity, or for no entity."""
         if owner == _NOBODY:
             return {"node": node_field()} if any(item.primary_key for item in self.entities.values()) else {}
-        entity = self.entities[owner]
+        entity = self.entities.get(owner)
+        if entity is None:
+            routine = self._names.routines.get(owner)
+            return {} if routine is None or routine.is_mutation else self._function_fields(routine)
         fields = self._members(entity, None)
         for key in entity.keys:
             fields[entity.fields[key.index]] = GraphQLField(
-                self.object_type(entity), key_arguments(key), extensions={SCHEMA_FIELD: KeyField(entity, key)})
+                self.object_type(entity), self.inputs.key_arguments(key),
+                extensions={SCHEMA_FIELD: KeyField(entity, key)})
         return fields
 
     def _subscription(self, owner: int) -> dict[str, GraphQLField]:
@@ -140,14 +171,16 @@ class Schema(SchemaBase):
             field.extensions[SCHEMA_FIELD] = LiveField(field.extensions[SCHEMA_FIELD])
         if owner == _NOBODY:
             fields["_changes"] = changes_field()
-        else:
+        elif owner in self.entities:
             fields[self.entities[owner].fields[DELTAS]] = steps_field(self, self.entities[owner])
+        elif (routine := self._names.routines.get(owner)) and routine.entity and routine.endings == ROWS_FIELDS:
+            fields[routine.name + DELTAS] = self._with_arguments(routine, steps_field(self, routine.entity, routine))
         return fields
 
     def _query(self, owner: int) -> dict[str, GraphQLField]:
         fields = self._rows(owner)
         if owner != _NOBODY:                                 # Relay wants `node` to have one argument
-            for field in fields.values():
+            for field in fields.values() if owner in self.entities else ():
                 field.args["asOf"] = _AS_OF
             return fields
         fields |= self._resolver_fields("Query")
@@ -156,6 +189,9 @@ class Schema(SchemaBase):
     def _mutation(self, owner: int) -> dict[str, GraphQLField]:
         if owner == _NOBODY:
             return self._resolver_fields("Mutation")
+        if owner not in self.entities:
+            routine = self._names.routines.get(owner)
+            return self._function_fields(routine) if routine is not None and routine.is_mutation else {}
         fields = sorted(mutations(self, self.entities[owner]), key=lambda item: item[0])
         return {name: field for name, (_, _, field) in zip(self._names.mutations_of[owner], fields, strict=True)}
 
@@ -163,20 +199,31 @@ class Schema(SchemaBase):
         return {resolver.name: resolver.field(ResolverField(resolver))
                 for resolver in self._resolvers if resolver.owner == owner}
 
-    def _members(self, entity: Entity, relation: Relation | None) -> dict[str, GraphQLField]:
-        """The fields with an entity's rows: all rows, or those of a relation."""
+    def _function_fields(self, routine: Routine) -> dict[str, GraphQLField]:
+        if routine.entity is None or routine.endings != ROWS_FIELDS:
+            return {routine.name: function_field(self, routine)}
+        return {name: self._with_arguments(routine, field)
+                for name, field in self._members(routine.entity, routine).items()}
+
+    def _with_arguments(self, routine: Routine, field: GraphQLField) -> GraphQLField:
+        field.args = function_arguments(self, routine) | field.args
+        field.description = f"Rows of the function {routine.function.signature}."
+        return field
+
+    def _members(self, entity: Entity, origin: Origin) -> dict[str, GraphQLField]:
+        """The fields with an entity's rows: all rows, or those of a relation or a function."""
         name, connection, aggregate, groups = (
-            entity.fields[ending] if relation is None else relation.name + ending for ending in ROWS_FIELDS)
+            entity.fields[ending] if origin is None else origin.name + ending for ending in ROWS_FIELDS)
         comment = entity.relation.comment if isinstance(entity.relation, Table) else ""
         if not comment and entity.name != entity.base_name:
             comment = f'Rows of "{entity.relation.name}".'
         fields = {name: GraphQLField(
             self.rows_type(entity), self.inputs.list_arguments(entity), description=comment or None,
-            extensions={SCHEMA_FIELD: RowsField(entity, relation)})}
-        if entity.row_key:
-            fields[connection] = self._connections.field(entity, relation)
-        fields[aggregate] = self._aggregates.field(entity, relation)
-        fields[groups] = self._aggregates.groups_field(entity, relation)
+            extensions={SCHEMA_FIELD: RowsField(entity, origin)})}
+        if entity.row_key or isinstance(origin, Routine):
+            fields[connection] = self._connections.field(entity, origin)
+        fields[aggregate] = self._aggregates.field(entity, origin)
+        fields[groups] = self._aggregates.groups_field(entity, origin)
         return fields
 
     # ---------------------------------------------------------------- the type of an entity
@@ -188,7 +235,7 @@ class Schema(SchemaBase):
                 if item.members:
                     members[name] = object_field(entity, item)
                     continue
-                type_ = output_type(item.type)
+                type_ = self.inputs.value_type(item.type)
                 has_path = type_ is JSON_SCALAR              # the path may lead to nothing
                 members[name] = GraphQLField(
                     type_ if item.is_nullable or has_path else GraphQLNonNull(type_), _PATH if has_path else None,
@@ -201,6 +248,8 @@ class Schema(SchemaBase):
                     type_ = self.object_type(target)
                     members[name] = GraphQLField(type_ if relation.is_nullable else GraphQLNonNull(type_),
                                                  extensions={SCHEMA_FIELD: RowField(relation)})
+            for routine in self._names.computed.get(entity.relation.id, ()):
+                members |= self._function_fields(routine)
             for own in self._resolvers:                      # a resolver replaces a column of the same name
                 if own.owner == entity.type_name:
                     members[own.name] = computed_field(own, entity)

@@ -3,8 +3,8 @@ together into types."""
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Hashable
-from typing import Any
+from collections.abc import Callable, Hashable
+from typing import Any, NamedTuple, TypeVar, cast
 
 from graphql import GraphQLList, GraphQLNonNull, GraphQLObjectType
 
@@ -14,19 +14,37 @@ from phantomdb.core.query import plan
 from phantomdb.frontends.graphql.inputs import Inputs
 from phantomdb.frontends.graphql.lazy import LazySchema
 from phantomdb.frontends.graphql.limits import Limits
-from phantomdb.frontends.graphql.model import Entity
+from phantomdb.frontends.graphql.model import Entity, TypeNames
 
+T = TypeVar("T")
 CACHED_SEARCHES = 100                    # queries that mutations use to look up rows
+
+
+class Audience(NamedTuple):
+    """What a schema depends on, besides the catalog. `search_path`: for the bodies of functions."""
+
+    database: str
+    search_path: tuple[str, ...]
+    limits: Limits
 
 
 class SchemaBase(ABC):
     """`entities`: by id of the table. `graphql`: graphql-core's schema."""
 
-    def __init__(self, catalog: Catalog, limits: Limits, entities: dict[int, Entity], graphql: LazySchema) -> None:
-        self.catalog, self.limits, self.entities, self.graphql = catalog, limits, entities, graphql
-        self.inputs = Inputs(entities)
+    def __init__(self, catalog: Catalog, audience: Audience, entities: dict[int, Entity], types: TypeNames,
+                 graphql: LazySchema) -> None:
+        self.catalog, self.audience, self.entities, self.types = catalog, audience, entities, types
+        self.limits, self.graphql = audience.limits, graphql
+        self.inputs = Inputs(catalog, entities, types)
         self.searches: Bounded[Hashable, plan.Query] = Bounded(CACHED_SEARCHES)
+        self._made: dict[Hashable, object] = {}
         self.untyped: set[tuple[str, ...]] = set()           # fields that have another type in some document
+
+    def once(self, key: Hashable, make: Callable[[], T]) -> T:
+        """The same types for all fields that ask with this key."""
+        if key not in self._made:
+            self._made[key] = make()
+        return cast("T", self._made[key])
 
     @abstractmethod
     def object_type(self, entity: Entity) -> GraphQLObjectType:

@@ -24,6 +24,7 @@ from phantomdb.core.query.builder import type_of_value
 from phantomdb.core.query.errors import FeatureNotSupported
 from phantomdb.core.values import ANY, Type
 from phantomdb.frontends.graphql.conditions import Slot
+from phantomdb.frontends.graphql.enums import Labels
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +70,7 @@ def with_slots(value: Any, type_: Any, parameters: list[Any]) -> tuple[Any, Any]
         return None, None
     if is_non_null_type(type_):
         type_ = type_.of_type
-    if is_enum_type(type_):
+    if is_enum_type(type_) and not isinstance(type_, Labels):
         return value, repr(value)
     if is_input_object_type(type_):
         slotted, form = {}, []
@@ -77,7 +78,7 @@ def with_slots(value: Any, type_: Any, parameters: list[Any]) -> tuple[Any, Any]
             slotted[name], own = with_slots(item, type_.fields[name].type, parameters)
             form.append((name, own))
         return slotted, tuple(form)
-    if is_list_type(type_) and not isinstance(get_named_type(type_), GraphQLScalarType):
+    if is_list_type(type_) and not isinstance(get_named_type(type_), GraphQLScalarType | Labels):
         pairs = [with_slots(item, type_.of_type, parameters) for item in value]
         return [item for item, _ in pairs], ("list", *(form for _, form in pairs))
     if type_ is GraphQLID:

@@ -31,6 +31,7 @@ from phantomdb.core.query import plan
 from phantomdb.core.query.live import LiveUpdate
 from phantomdb.core.tables.live import ChangeHub, ChangeStream
 from phantomdb.core.values import BIGINT, JSON
+from phantomdb.frontends.graphql.calls import Origin, rows_of
 from phantomdb.frontends.graphql.compiler import (
     SCHEMA_FIELD, WHOLE_ROW, Arguments, CompiledField, Compiler, RowSource, SchemaField, Selection,
 )
@@ -92,7 +93,13 @@ class _LiveValue(SubscribedField):
 
 # -------------------------------------------------------------------- steps of a list
 
-def steps_field(schema: SchemaBase, entity: Entity) -> GraphQLField:
+def steps_field(schema: SchemaBase, entity: Entity, origin: Origin = None) -> GraphQLField:
+    step, steps = schema.once(("Deltas", entity.relation.id), lambda: _step_types(schema, entity))
+    return GraphQLField(GraphQLNonNull(steps), schema.inputs.list_arguments(entity),
+                        extensions={SCHEMA_FIELD: StepsField(entity, origin, steps, step)})
+
+
+def _step_types(schema: SchemaBase, entity: Entity) -> tuple[GraphQLObjectType, GraphQLObjectType]:
     step = GraphQLObjectType(entity.types.of(entity, "Delta"), {
         "kind": GraphQLField(GraphQLNonNull(STEP_KIND)),
         "place": GraphQLField(GraphQLNonNull(GraphQLInt), description="The row's position after this step, from 0."),
@@ -103,19 +110,20 @@ def steps_field(schema: SchemaBase, entity: Entity) -> GraphQLField:
         "isFirst": GraphQLField(GraphQLNonNull(GraphQLBoolean), description="Begin with an empty list."),
         "steps": GraphQLField(GraphQLNonNull(GraphQLList(GraphQLNonNull(step))))},
         description="The changes to apply to the list, in order.")
-    return GraphQLField(GraphQLNonNull(steps), schema.inputs.list_arguments(entity),
-                        extensions={SCHEMA_FIELD: StepsField(entity, steps, step)})
+    return step, steps
 
 
 @dataclass(frozen=True, slots=True)
 class StepsField(SchemaField):
     entity: Entity
+    origin: Origin
     type: GraphQLObjectType
     step_type: GraphQLObjectType
 
     def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> Any:
-        rows = Selection(RowSource(compiler, self.entity))
-        key = rows.output_index(rows.source.column(plan.ROW_KEY)) if isinstance(self.entity.relation, Table) else None
+        rows = Selection(rows_of(RowSource(compiler, None), self.entity, self.origin, arguments)[0])
+        is_stored = isinstance(self.entity.relation, Table) and self.origin is None
+        key = rows.output_index(rows.source.column(plan.ROW_KEY)) if is_stored else None
         type_ = compiler.schema.object_type(self.entity)
 
         def row_shape(fields: Sequence[FieldNode]) -> JsonShape:
@@ -178,8 +186,8 @@ class ChangesField(SchemaField):
         batch_shape = ConvertedShape(lambda batch: (batch.timestamp, [tuple(change) for change in batch.changes]),
                                      shape, False)
         known = {entity.name: number for number, entity in schema.entities.items()}
-        for number, entity in schema.entities.items():       # names of fields have no dot, so these are different
-            relation = entity.relation
+        for number in schema.entities:                       # names of fields have no dot, so these are different
+            relation = schema.catalog.relation(number)
             known[f"{schema.catalog.schema_by_id(relation.schema).name}.{relation.name}"] = number
         return _Changes(name, nodes, batch_shape, schema.catalog, frozenset(names), known, arguments.get("tables"),
                         arguments.get("since"), arguments.get("begin"))

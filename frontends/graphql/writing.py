@@ -12,6 +12,7 @@ is deleted. """
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from decimal import Decimal
 from typing import Any
 
 from graphql import GraphQLError
@@ -20,17 +21,18 @@ from phantomdb.core.catalog.objects import FLEXIBLE_KEY
 from phantomdb.core.query import plan
 from phantomdb.core.query.values.casts import caster
 from phantomdb.core.query.errors import RowNotWanted
+from phantomdb.core.query.functions.registry import resolve
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import DEFAULT, get_validated
 from phantomdb.core.tables.statement import RowStatement
-from phantomdb.core.values import array
+from phantomdb.core.values import BIGINT, array
 from phantomdb.frontends.graphql.compiler import Compiler, RowSource, Run, Selection
 from phantomdb.frontends.graphql.conditions import Slot, value_of
 from phantomdb.frontends.graphql.fields import require_conditions, where
 from phantomdb.frontends.graphql.library import VariableValues
 from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS, Meter
 from phantomdb.frontends.graphql.model import Attribute, Entity, Relation
-from phantomdb.frontends.graphql.scalars import scalar_of
+from phantomdb.frontends.graphql.scalars import OTHER_TYPE, scalar_of
 from phantomdb.frontends.graphql.schema_base import SchemaBase
 from phantomdb.frontends.graphql.slots import type_of, with_slots
 
@@ -140,13 +142,15 @@ class MutationWriter:
 
     # ---------------------------------------------------------------- existing rows
 
-    def update(self, entity: Entity, keys: Sequence[bytes], changes: Mapping[str, Any]) -> list[bytes]:
+    def update(self, entity: Entity, keys: Sequence[bytes], changes: Mapping[str, Any],
+               increments: Mapping[str, Any] | None = None) -> list[bytes]:
         """Updates rows and returns their new keys."""
         if len(keys) > 1 and (name := next((name for name, relation in entity.relations.items() if not relation.refers
                                             and (changes.get(name) or {}).get("connect")), None)):
             raise GraphQLError(f"{name}: a row cannot be connected to {len(keys)} rows")
         writer = self._statement.writer(entity.table.id)
-        change = _changed(entity, self._with_references(entity, changes))
+        values = self._with_references(entity, changes)
+        change = _changed(entity, values) if not increments else _incremented(entity, values, increments)
         updated: list[tuple[bytes, Row, Row]] = []
         for key in keys:
             old = self._run.rows.get(writer.layout, key)
@@ -206,7 +210,7 @@ class MutationWriter:
             self.delete(target, self._related(target, relation, entity, row, actions["delete"]))
         for item in actions.get("update") or ():
             self._step()
-            self.update(target, self._related(target, relation, entity, row, item["where"]), item["set"])
+            self.update(target, self._related(target, relation, entity, row, item["where"]), *changes_of(item))
         for wanted in actions.get("connect") or ():
             self._step()
             key, child = self._one(target, wanted)
@@ -248,6 +252,39 @@ class MutationWriter:
             searches.put(key, query)
         result = self._run.session.executor.execute(query, self._run.rows, parameters, "")
         return [key for key, in result.fetchall()]
+
+
+def changes_of(arguments: Mapping[str, Any]) -> tuple[Mapping[str, Any], Mapping[str, Any] | None]:
+    """`set` and `inc` of an update. GraphQLError: it has neither."""
+    if arguments.get("set") is None and arguments.get("inc") is None:
+        raise GraphQLError("an update needs set or inc")
+    return arguments.get("set") or {}, arguments.get("inc")
+
+
+def _incremented(entity: Entity, values: Values, increments: Mapping[str, Any]) -> Callable[[Row], list[Any]]:
+    """_changed(), with numbers added to those of the row. NULL stays NULL, as in SQL; a field that a document lacks
+    counts as 0, as in MongoDB."""
+    steps = [(entity.attributes[name], step) for name, step in increments.items() if step is not None]
+    for item, _ in steps:
+        if (item.column, item.path) in values:
+            raise GraphQLError(f"{item.name} is in both set and inc: leave one of them out")
+
+    def change(old: Row) -> list[Any]:
+        sums = {(item.column, item.path): _sum(item, _value_of(entity, old, item), step) for item, step in steps}
+        return _changed(entity, values | sums)(old)
+    return change
+
+
+def _sum(item: Attribute, value: Any, step: Any) -> Any:
+    if value is None:
+        return step if item.path else None
+    if isinstance(value, bool) or not isinstance(value, int | float | Decimal):
+        raise GraphQLError(f"inc: {item.name} is no number in one of the documents", extensions={"code": OTHER_TYPE})
+    types = [BIGINT if isinstance(one, int) else type_of(one) for one in (value, step)]
+    plus = resolve("+", types)
+    total = plus.overload.python(*[caster(own, wanted)(one) for own, wanted, one
+                                   in zip(types, plus.arguments, (value, step), strict=True)])
+    return total if item.path else caster(plus.result, item.type)(total)
 
 
 def _as_lists(actions: Mapping[str, Any]) -> dict[str, Any]:
