@@ -42,6 +42,11 @@ def folder(meaning: str) -> Any:
     return field(default=None, metadata={"kind": str, "unit": "path", "meaning": meaning})
 
 
+def text(unit: str, meaning: str) -> Any:
+    """A string; None by default. `unit` stands for it in --help."""
+    return field(default=None, metadata={"kind": str, "unit": unit, "meaning": meaning})
+
+
 def texts(meaning: str) -> Any:
     """Any number of strings, none by default; on the command line the option may be repeated."""
     return field(default=(), metadata={"kind": tuple, "unit": "text", "meaning": meaning})

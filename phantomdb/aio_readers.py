@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections import deque
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from concurrent.futures import Executor
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -84,8 +84,9 @@ def _settle(waiting: asyncio.Future[Any], result: Any = None, error: Exception |
         waiting.set_exception(error)
 
 
-async def items(subscription: Subscription[T], readers: Readers) -> AsyncGenerator[T, None]:
-    """Yields a subscription's items as they come, and closes it at the end."""
+async def items(subscription: Subscription[T], readers: Readers,
+                take: Callable[[], Awaitable[T | None]] | None = None) -> AsyncGenerator[T, None]:
+    """Yields a subscription's items as they come, and closes it at the end. `take` stands in for Readers.take."""
     loop = asyncio.get_running_loop()
     ready = asyncio.Event()
     ready.set()                                              # the first item may be ready already
@@ -94,7 +95,7 @@ async def items(subscription: Subscription[T], readers: Readers) -> AsyncGenerat
         while not subscription.is_closed:
             await ready.wait()
             ready.clear()
-            if (update := await readers.take(subscription)) is not None:
+            if (update := await (readers.take(subscription) if take is None else take())) is not None:
                 yield update
     finally:
         subscription.close()

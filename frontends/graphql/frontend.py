@@ -7,6 +7,7 @@ catalog in this transaction. A repeated request is neither parsed nor compiled a
 """
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar, cast
@@ -68,10 +69,14 @@ class GraphqlSubscription(Subscription[GraphqlResult]):
         super().__init__(source._settle)
         self._source, self._write, self._refuse = source, write, refuse
         source._on_ready = self._wake
+        self.taken_s = 0.0                                   # how long the last _take() took
+        self.on_close: Callable[[], None] | None = None      # called once, in the thread that closes it
 
     def _take(self) -> GraphqlResult | None:
+        started_s = time.monotonic()
         try:
             result = self._source._take()
+            self.taken_s = time.monotonic() - started_s
         except PhantomError as error:
             self.close()
             return self._refuse(error)
@@ -81,6 +86,8 @@ class GraphqlSubscription(Subscription[GraphqlResult]):
         if not self.is_closed:
             super().close()
             self._source.close()
+            if self.on_close is not None:
+                self.on_close()
 
 
 class GraphqlFrontend:

@@ -1,12 +1,14 @@
-"""The callers of HTTP requests: keys in headers, and who counts as a local user where there are no keys.
+"""The callers of HTTP requests: keys and tokens in headers, and who counts as a local user where there are none.
 
 A browser on the server's machine runs any web page's code, so its headers are checked. A page of another origin is not
 the local user (`Origin` or `Sec-Fetch-Site` reveal it), nor is a page whose domain resolves to our address (DNS
 rebinding; `Host` reveals it). A request that a page may send without a CORS preflight cannot have a JSON body, which
 operations.py requires.
 
-A key may be removed while it is in use. New requests with it are refused, and long-running work is ended by the
-callback that it has given to Callers.watch().
+A server that admits the users of an application (users/) has no local user: a proxy in front of it would pass for one.
+
+A key may be removed, and a token expire, while it is in use. New requests with it are refused, and long-running work is
+ended by the callback that it has given to Callers.watch().
 """
 from __future__ import annotations
 
@@ -14,20 +16,25 @@ import asyncio
 import ipaddress
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
+from importlib.util import find_spec
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.server.admission.authentication import LOCAL, NO_KEYS_LEFT, Caller
 from phantomdb.server.failures import Forbidden
+from phantomdb.server.users.user import anonymous, is_users_role
 
 if TYPE_CHECKING:
     from concurrent.futures import Executor
 
     from phantomdb.server.admission.admission import Admission
+    from phantomdb.server.options import ServerOptions
+    from phantomdb.server.users.tokens import Tokens
 
 _NO_KEY = "this server requires a key: Authorization: Bearer KEY"
+_NO_TOKEN = "this server requires a token or a key: Authorization: Bearer TOKEN"
 
 
 def is_loopback(host: str) -> bool:
@@ -74,32 +81,62 @@ def local_caller(client: str | None, headers: Mapping[str, str], allowed: Collec
     return LOCAL
 
 
+def tokens_of(options: ServerOptions) -> Tokens | None:
+    """What verifies users' tokens, if the server takes any. Raises InvalidArgument for the options about users."""
+    if options.anonymous_role is not None and not is_users_role(options.anonymous_role):
+        raise InvalidArgument(f"--anonymous-role takes a name from CREATE ROLE, not {options.anonymous_role!r}")
+    if options.jwt_keys is None:
+        if options.jwt_audience or options.jwt_issuer:
+            raise InvalidArgument("--jwt-audience and --jwt-issuer need --jwt-keys")
+        return None
+    if find_spec("jwt") is None or find_spec("cryptography") is None:
+        raise InvalidArgument("--jwt-keys needs PyJWT: pip install 'phantomdb[jwt]'")
+    from phantomdb.server.users.tokens import Tokens
+    return Tokens(options.jwt_keys, options)
+
+
 class Callers:
     """The admission's keys, for the event loop. Keys are checked in `pool`."""
 
     def __init__(self, admission: Admission, pool: Executor) -> None:
         self._admission, self._keys, self._pool = admission, admission.keys, pool
         self.knows, self.require = self._keys.knows, self._keys.require
+        self._tokens, self._anonymous_role = tokens_of(admission.options), admission.options.anonymous_role
 
     async def of(self, client: str | None, headers: Mapping[str, str]) -> Caller | PhantomError:
         """The caller of a request, or the error to raise if the route needs a caller."""
         kind, _, key = headers.get("authorization", "").partition(" ")
         try:
             if kind.lower() == "bearer" and key.strip():
-                return await self.by_key(key.strip())
+                return await self.by_bearer(key.strip())
+            if self._anonymous_role is not None and kind.lower() != "bearer":
+                return Caller(self._anonymous_role, self._anonymous_role, None,
+                              anonymous(self._anonymous_role, client or ""))
+            if self._tokens is not None:
+                return Unauthorized(_NO_TOKEN)
             if self._keys.requires_key or kind.lower() == "bearer":
                 return Unauthorized(NO_KEYS_LEFT if self._keys.has_no_keys_left else _NO_KEY)
             return local_caller(client, headers, self._admission.options.allow_origin)
         except PhantomError as error:
             return error
 
+    async def by_bearer(self, text: str) -> Caller:
+        """By a key or a token; a WebSocket sends it in its first message. Raises Unauthorized or Overloaded."""
+        if self._tokens is None or text.count(".") != 2:
+            return await self.by_key(text)
+        from phantomdb.server.users.tokens import UnknownKey
+        try:
+            return self._tokens.caller(text)
+        except UnknownKey:                                   # not in the pool, which has no limit of threads
+            return await asyncio.to_thread(self._tokens.renewed_caller, text)
+
     async def by_key(self, text: str) -> Caller:
-        """A WebSocket sends its key in the first message. Raises the errors of Authenticator.by_key()."""
+        """Raises the errors of Authenticator.by_key()."""
         return self._keys.at_once(text) or await asyncio.get_running_loop().run_in_executor(
             self._pool, self._keys.by_key, text)
 
     def watch(self, caller: Caller, end: Callable[[], object]) -> Callable[[], None]:
-        """Call `end` in the event loop soon after the caller's key is removed, unless the returned function was
+        """Call `end` in the event loop soon after the caller is no longer admitted, unless the returned function was
         called."""
         loop, is_wanted = asyncio.get_running_loop(), True
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -290,7 +291,7 @@ async def delete_document(call: Call[None]) -> Response:
     return await _answer(call, call.path.name, "delete_one", {"filter": _by_id(call)})
 
 
-OPERATIONS = (
+_OPERATIONS = (
     HttpOperation("GET", "/collections", list_collections, "Collections, including SQL tables",
                   answer=Collections),
     HttpOperation("GET", "/collections/{name}", search, "Documents, page by page", path_types=CollectionPath,
@@ -302,3 +303,4 @@ OPERATIONS = (
     HttpOperation("DELETE", "/collections/{name}/{id:path}", delete_document, "Remove a document",
                   path_types=DocumentPath, answer=dict),
     *map(_method, METHODS))
+OPERATIONS = tuple(replace(operation, admits_users=True) for operation in _OPERATIONS)

@@ -5,6 +5,7 @@
 """
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
@@ -68,6 +69,16 @@ class Invalid(RequestError):
     code, status, advice = "invalid_request", 422, "the request does not have the expected form"
 
 
+class RateLimited(RequestError):
+    """A limit of one user. The request has had no effect."""
+
+    code, status, advice = "rate_limited", 429, "this user asks for too much"
+
+    def __init__(self, message: str | None = None, wait_s: float = RETRY_AFTER_S) -> None:
+        super().__init__(message)
+        self.retry_after_s = math.ceil(wait_s)
+
+
 # The first match counts.
 _STATUSES: tuple[tuple[type[PhantomError], int], ...] = (
     (InsufficientPrivilege, 403), (RetryableConflict, 409), (LockNotAvailable, 409), (StatementTimeout, 504),
@@ -120,6 +131,8 @@ def answer(error: PhantomError, headers: Mapping[str, str] | None = None) -> Res
     more = dict(headers or {})
     if status == 503:
         more["Retry-After"] = str(RETRY_AFTER_S)
+    elif isinstance(error, RateLimited):
+        more["Retry-After"] = str(error.retry_after_s)
     elif status == 401:
         more["WWW-Authenticate"] = "Bearer"
     return Response(msgspec.json.encode({"error": described(error)}), status, more, "application/json")

@@ -52,7 +52,7 @@ class Malformed(RequestError):
 
 
 def routes(service: Service) -> Iterable[BaseRoute]:
-    requests = GraphqlRequests(service.options, service.limits.request_timeout_s)
+    requests = GraphqlRequests(service)
 
     async def answer(request: Request) -> Response:
         if request.method == "GET" and "query" not in request.query_params and (
@@ -62,17 +62,19 @@ def routes(service: Service) -> Iterable[BaseRoute]:
         try:
             if media_type is None:
                 raise NotAcceptable
+            request.state.admits_users = True
+            caller = service.caller(request)
             operation = await _read(request)
             if isinstance(operation, list):
                 if media_type != JSON:
                     raise NotAcceptable
                 return Response(b"[" + b",".join([await in_list(request, one) for one in operation]) + b"]",
                                 media_type=JSON)
-            begun = await requests.begin(partial(service.run, request), operation, may_change=request.method == "POST")
+            begun = await requests.begin(partial(service.run, request), caller, operation,
+                                         may_change=request.method == "POST")
             if media_type == EVENTS:
                 request.scope["state"]["is_endless"] = True
-                results = requests.results(begun, service.callers, service.caller(request))
-                return StreamingResponse(_events(results), 200, _UNBUFFERED, EVENTS)
+                return StreamingResponse(_events(requests.results(begun, caller)), 200, _UNBUFFERED, EVENTS)
             if isinstance(begun, Subscription):
                 begun.close()
                 raise NotAcceptable
@@ -85,7 +87,7 @@ def routes(service: Service) -> Iterable[BaseRoute]:
 
     async def in_list(request: Request, operation: GraphqlRequest) -> bytes:
         try:
-            begun = await requests.begin(partial(service.run, request), operation)
+            begun = await requests.begin(partial(service.run, request), service.caller(request), operation)
             if isinstance(begun, Subscription):
                 begun.close()
                 raise NotAcceptable
@@ -94,6 +96,7 @@ def routes(service: Service) -> Iterable[BaseRoute]:
         return begun.json
 
     async def connect(socket: WebSocket) -> None:
+        socket.state.admits_users = True
         await GraphqlSocket(service, requests, socket).serve()
 
     return [route for path in (PATH, f"{PATH}/") for route in (
@@ -161,6 +164,8 @@ async def _events(results: AsyncGenerator[GraphqlResult, None]) -> AsyncIterator
             else:
                 yield b"event: next\ndata: " + result.json + b"\n\n"
                 waiting = asyncio.ensure_future(anext(results, None))
+    except PhantomError as error:
+        yield b"event: next\ndata: " + msgspec.json.encode({"errors": errors_of(error)}) + b"\n\n"
     finally:
         if not waiting.cancel():                             # otherwise the cancellation ends the generator
             await results.aclose()

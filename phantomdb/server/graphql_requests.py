@@ -8,17 +8,21 @@ covers all that happened in between (core/tables/live.py).
 """
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import aclosing
-from functools import cached_property
+from functools import cached_property, partial
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import msgspec
 
 from phantomdb.aio_readers import Readers, items
+from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontends import frontend
+from phantomdb.core.roles import Role
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.server.failures import RequestError, code_of, encodable
 
@@ -27,8 +31,8 @@ if TYPE_CHECKING:
     from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSubscription
     from phantomdb.frontends.graphql.limits import Limits
     from phantomdb.server.admission.authentication import Caller
-    from phantomdb.server.callers import Callers
-    from phantomdb.server.options import ServerOptions
+    from phantomdb.server.service import Service
+    from phantomdb.server.users.allowances import Allowance
 
 READERS = 4                              # threads that read for subscribers
 
@@ -63,8 +67,13 @@ def was_refused(result: GraphqlResult) -> bool:
 class GraphqlRequests:
     """Runs the GraphQL requests of one application."""
 
-    def __init__(self, options: ServerOptions, timeout_s: float) -> None:
-        self._options, self._timeout_s = options, timeout_s
+    def __init__(self, service: Service) -> None:
+        """Raises InvalidArgument if the stored operations cannot be read."""
+        self._service, self._options, self._timeout_s = service, service.options, service.limits.request_timeout_s
+        self._stored = None
+        if self._options.graphql_operations is not None:
+            from phantomdb.server.graphql_operations import watched_operations
+            self._stored = watched_operations(Path(self._options.graphql_operations))
         self._readers = Readers(ThreadPoolExecutor(READERS, "phantomdb-subscriptions"), READERS)
 
     @cached_property
@@ -76,10 +85,14 @@ class GraphqlRequests:
             page_rows=options.graphql_page_rows, written_rows=options.graphql_written_rows,
             timeout_s=self._timeout_s, introspection=options.graphql_introspection)
 
-    async def begin(self, run: Callable[[Callable[[Session], Any]], Awaitable[Any]], request: GraphqlRequest, *,
-                    may_change: bool = True) -> GraphqlResult | GraphqlSubscription:
+    @cached_property
+    def _limits_of_stored(self) -> Limits:
+        return replace(self._limits, persisted_only=True)
+
+    async def begin(self, run: Callable[[Callable[[Session], Any]], Awaitable[Any]], caller: Caller,
+                    request: GraphqlRequest, *, may_change: bool = True) -> GraphqlResult | GraphqlSubscription:
         """Run a request, or begin its subscription. `run` is Service.run or run_for, bound to the caller. Raises
-        NoQuery and the errors of `run`; all other errors are in the result."""
+        NoQuery, RateLimited and the errors of `run`; all other errors are in the result."""
         if request.query is None and "persistedQuery" not in (request.extensions or {}):
             raise NoQuery
         subscriptions: list[Subscription[Any]] = []
@@ -88,6 +101,10 @@ class GraphqlRequests:
         def work(session: Session) -> Any:
             graphql = frontend("graphql").session(session)
             graphql.limits = self._limits
+            if self._stored is not None:
+                graphql.stored = self._stored.value
+                if caller.key is None or caller.role is not Role.ADMIN:
+                    graphql.limits = self._limits_of_stored
             outcome = graphql.begin(request.query, request.variables, request.operation_name, request.extensions,
                                     may_change=may_change)
             if isinstance(outcome, Subscription):
@@ -98,6 +115,9 @@ class GraphqlRequests:
 
         try:
             outcome: GraphqlResult | GraphqlSubscription = await run(work)
+            if isinstance(outcome, Subscription) and caller.user is not None:
+                release = self._service.hold(caller, "subscriptions", self._options.user_subscriptions)
+                outcome.on_close = partial(self._readers.tell, asyncio.get_running_loop(), release)
         except BaseException:                                # the client has left, and the thread may not know it yet
             is_abandoned = True
             for subscription in subscriptions:
@@ -105,19 +125,31 @@ class GraphqlRequests:
             raise
         return outcome
 
-    async def results(self, begun: GraphqlResult | GraphqlSubscription, callers: Callers, caller: Caller
+    async def results(self, begun: GraphqlResult | GraphqlSubscription, caller: Caller
                       ) -> AsyncGenerator[GraphqlResult, None]:
         """Yields the single result, or a subscription's results as they come, and closes the subscription at the end.
-        Removing the caller's key also ends it."""
+        It also ends when the caller's key is removed, and raises Unauthorized when a user's token has expired."""
         if not isinstance(begun, Subscription):
             yield begun
             return
+        callers, allowance = self._service.callers, self._service.allowance(caller)
         forget = callers.watch(caller, begun.close)
+        take = None if allowance is None else partial(self._take_within, allowance, begun)
         try:
-            async with aclosing(items(begun, self._readers)) as results:
+            async with aclosing(items(begun, self._readers, take)) as results:
                 async for result in results:
                     if not callers.knows(caller):
-                        return
+                        break
                     yield result
         finally:
             forget()
+        if caller.user is not None:
+            callers.require(caller)
+
+    async def _take_within(self, allowance: Allowance, subscription: GraphqlSubscription) -> GraphqlResult | None:
+        """The results of a user who is in debt come later."""
+        while (debt_s := allowance.debt_s) and not subscription.is_closed:
+            await asyncio.sleep(min(debt_s, 1))
+        result = await self._readers.take(subscription)
+        allowance.charge(subscription.taken_s)
+        return result

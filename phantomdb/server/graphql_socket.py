@@ -5,7 +5,7 @@
 
 Each operation is a task. It sends one result, waits until the socket has taken it, and computes the next, so at most
 one result per operation waits for a slow client. uvicorn's pings detect a client that has vanished. A protocol
-violation, or the removal of the key, closes the connection with the code that the protocol specifies.
+violation, the removal of the key or the end of the token closes the connection with the protocol's code for that.
 """
 from __future__ import annotations
 
@@ -22,15 +22,14 @@ from starlette.websockets import WebSocket, WebSocketDisconnect
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.query.errors import StatementCancelled
 from phantomdb.core.tables.subscription import Subscription
-from phantomdb.protocol.errors import Overloaded
+from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.client import OK
-from phantomdb.server.failures import code_of
+from phantomdb.server.failures import RateLimited, code_of
 from phantomdb.server.graphql_requests import GraphqlRequest, GraphqlRequests, errors_of, was_refused
 
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSubscription
     from phantomdb.server.admission.authentication import Caller
-    from phantomdb.server.admission.quotas import Place
     from phantomdb.server.service import Service
 
 PROTOCOL = "graphql-transport-ws"
@@ -84,18 +83,23 @@ class GraphqlSocket:
     def __init__(self, service: Service, requests: GraphqlRequests, socket: WebSocket) -> None:
         self._service, self._requests, self._socket = service, requests, socket
         self._caller: Caller | None = None
+        self._expelling: asyncio.Future[None] | None = None
         self._operations: dict[str, asyncio.Task[None]] = {}
 
     async def serve(self) -> None:
         """Serve the connection until it ends."""
-        socket, forget, place = self._socket, _nothing, None
+        socket, forget, release, place = self._socket, _nothing, _nothing, None
         is_known = PROTOCOL in socket.scope["subprotocols"]
         await socket.accept(PROTOCOL if is_known else None)
         try:
             if not is_known:
                 raise _Broken(WRONG_PROTOCOL, f"Subprotocol not acceptable: it must be {PROTOCOL}")
             self._caller = await self._who((await self._initialised()).payload or {})
-            place = self._place(self._caller)
+            try:
+                release = self._service.hold(self._caller, "WebSockets", self._service.options.user_subscriptions)
+                place = self._service.limits.connections.take(self._caller.is_reader)
+            except (Overloaded, RateLimited) as error:
+                raise _Broken(TRY_AGAIN, str(error)) from None
             forget = self._service.callers.watch(self._caller, self._expel)
             await self._send(b'{"type":"connection_ack"}')
             while True:
@@ -106,6 +110,7 @@ class GraphqlSocket:
             await self._end(error.code, error.reason)
         finally:
             forget()
+            release()
             if place is not None:
                 place.release()
             for task in self._operations.values():
@@ -123,18 +128,14 @@ class GraphqlSocket:
             raise _Broken(INIT_TOO_LATE, "Connection initialisation timeout") from None
         return message
 
-    def _place(self, caller: Caller) -> Place:
-        try:
-            return self._service.limits.connections.take(caller.is_reader)
-        except Overloaded as error:
-            raise _Broken(TRY_AGAIN, str(error)) from None
-
     async def _who(self, payload: dict[str, Any]) -> Caller:
-        """The key is in the message, where browsers can put it, or in the request's headers."""
-        authorization = next((value for name, value in payload.items() if name.lower() == "authorization"), None)
+        """The key or token is in the message, where browsers can put it, or in the request's headers. Clients of
+        Hasura put it into the message's member `headers`."""
+        members = {**payload["headers"], **payload} if isinstance(payload.get("headers"), dict) else payload
+        authorization = next((value for name, value in members.items() if name.lower() == "authorization"), None)
         try:
             if isinstance(authorization, str):
-                return await self._service.callers.by_key(authorization.removeprefix("Bearer").strip())
+                return await self._service.callers.by_bearer(authorization.removeprefix("Bearer").strip())
             return self._service.caller(self._socket)
         except PhantomError as error:
             self._note("login", code_of(error), time.perf_counter())
@@ -170,16 +171,18 @@ class GraphqlSocket:
         assert self._caller is not None
         head = b'{"id":' + msgspec.json.encode(id_) + b',"type":'
         errors: list[Any] | None = None
-        callers = self._service.callers
         try:
             begun = await self._begun(self._caller, request)
-            async with aclosing(self._requests.results(begun, callers, self._caller)) as results:
+            async with aclosing(self._requests.results(begun, self._caller)) as results:
                 async for result in results:
                     if was_refused(result):
                         errors = result.errors
                     else:
                         await self._send(head + b'"next","payload":' + result.json + b"}")
         except PhantomError as error:
+            if isinstance(error, Unauthorized) and self._caller.user is not None:
+                self._expel()                                # without an error, so that the client subscribes again
+                return
             errors = errors_of(error)
         except (WebSocketDisconnect, RuntimeError):          # the socket has closed; _receive() notices that too
             return
@@ -193,7 +196,7 @@ class GraphqlSocket:
         started_s, status = time.perf_counter(), StatementCancelled.code
         try:
             self._service.callers.require(caller)
-            begun = await self._requests.begin(partial(self._service.run_for, caller), request)
+            begun = await self._requests.begin(partial(self._service.run_for, caller), caller, request)
             errors = None if isinstance(begun, Subscription) else begun.errors
             status = errors[0].get("extensions", {}).get("code", "error") if errors else OK
             return begun
@@ -214,8 +217,10 @@ class GraphqlSocket:
         await self._socket.send({"type": "websocket.send", "text": message.decode()})
 
     def _expel(self) -> None:
-        """The key was removed."""
-        self._expelling = asyncio.ensure_future(self._end(FORBIDDEN, "Forbidden: the key was removed"))
+        """The key was removed, or the token has expired."""
+        assert self._caller is not None
+        reason = (self._caller.user and self._caller.user.refusal) or "the key was removed"
+        self._expelling = self._expelling or asyncio.ensure_future(self._end(FORBIDDEN, f"Forbidden: {reason}"))
 
     async def _end(self, code: int, reason: str) -> None:
         await self._socket.close(code, reason.encode()[:REASON_BYTES].decode(errors="ignore"))

@@ -3,10 +3,14 @@
 An ASGI middleware. It leaves in the scope's state
 
     caller      Caller, or the error for a route that needs one; pages and /health need none
+
+Limits count for each anonymous caller's address. A node of a cluster notes that address in a header, signed with the
+cluster's secret, for the case that it passes the request on to another node.
 """
 from __future__ import annotations
 
 import asyncio
+import hmac
 import logging
 import time
 from typing import TYPE_CHECKING
@@ -15,7 +19,6 @@ from starlette.datastructures import Headers
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.roles import Role
 from phantomdb.protocol.errors import Overloaded
 from phantomdb.server import failures
 from phantomdb.server.admission.authentication import Caller
@@ -24,6 +27,7 @@ if TYPE_CHECKING:
     from phantomdb.server.service import Service
 
 METHODS = {"GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"}
+CLIENT = b"phantomdb-client"
 log = logging.getLogger("phantomdb.server")
 
 
@@ -32,6 +36,7 @@ class Guard:
 
     def __init__(self, app: ASGIApp, service: Service) -> None:
         self._app, self._service = app, service
+        self._secret = b""
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
@@ -40,7 +45,7 @@ class Guard:
         headers = Headers(scope=scope)
         client = scope.get("client")
         started, status = time.perf_counter(), 0
-        caller = await self._service.callers.of(client and client[0], headers)
+        caller = await self._service.callers.of(self._address(scope, headers), headers)
         scope.setdefault("state", {})["caller"] = caller
         if scope["type"] != "http":
             await self._app(scope, receive, send)
@@ -70,6 +75,24 @@ class Guard:
                 "method": method, "route": route, "status": status, "time_ms": round(duration_s * 1000, 3),
                 "client": client and client[0], "caller": getattr(caller, "name", None)}})
 
+    def _address(self, scope: Scope, headers: Headers) -> str | None:
+        """The client's address. Only the limits of anonymous callers depend on one that another node has noted."""
+        address: str | None = (scope.get("client") or [None])[0]
+        home = self._service.home
+        if address is None or self._service.options.anonymous_role is None or home is None or home.member is None:
+            return address
+        if not self._secret:
+            from phantomdb.server.node.gate import SECRET_FILE, secret_of
+            self._secret = secret_of(home.secrets / SECRET_FILE)
+        noted = headers.get(CLIENT.decode(), "")
+        if hmac.compare_digest(noted.encode(), self._signed(noted.partition(" ")[0])):
+            return noted.partition(" ")[0]
+        scope["headers"] = [*(one for one in scope["headers"] if one[0] != CLIENT), (CLIENT, self._signed(address))]
+        return address
+
+    def _signed(self, address: str) -> bytes:
+        return f"{address} {hmac.digest(self._secret, CLIENT + address.encode(), 'sha256').hex()}".encode()
+
     def _limits(self, scope: Scope, caller: Caller | PhantomError) -> tuple[int, float]:
         """The most bytes and seconds that the body may take."""
         options = self._service.options
@@ -80,7 +103,7 @@ class Guard:
 def _is_file(scope: Scope, caller: Caller | PhantomError) -> bool:
     """Whether the body may be a file for /import, wherever the server is mounted."""
     is_import: bool = scope["method"] == "POST" and scope["path"].endswith("/import")
-    return is_import and isinstance(caller, Caller) and caller.role >= Role.WRITER
+    return is_import and isinstance(caller, Caller) and not caller.is_reader
 
 
 def route_of(scope: Scope) -> str:

@@ -40,7 +40,7 @@ class Call(Generic[B]):
 class HttpOperation:
     """`path_types`, `query`, `body` and `answer` are msgspec Structs, or None. `read` decodes the body instead of
     msgspec. `file_type` is the media type of a body that is a file, which the handler reads itself. `answer_types` are
-    the possible media types of the answer."""
+    the possible media types of the answer. `admits_users`: tokens and anonymous callers may use it, not only keys."""
 
     method: str
     path: str
@@ -54,6 +54,7 @@ class HttpOperation:
     answer: type | None = None
     answer_types: Sequence[str] = (JSON,)
     status: int = 200
+    admits_users: bool = False
 
 
 def routes(operations: Iterable[HttpOperation]) -> list[Route]:
@@ -72,6 +73,7 @@ def _endpoint(operations: dict[str, HttpOperation]) -> Callable[[Request], Await
     async def handle(request: Request) -> Response:
         method = "GET" if request.method == "HEAD" else request.method
         operation = operations[method]                       # Starlette has refused all other methods
+        request.state.admits_users = operation.admits_users
         path = _converted(request.path_params, operation.path_types, NotFound)
         query = _converted(dict(request.query_params), operation.query, Invalid)
         body = await read(request, readers[method]) if method in readers else None

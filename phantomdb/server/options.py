@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core.declarations import Declared, flag, folder, number, texts
+from phantomdb.core.declarations import Declared, flag, folder, number, text, texts
 
 _DAY_S = 86_400.0
 
@@ -20,6 +20,16 @@ class ServerOptions(Declared):
 
     trust_proxy: tuple[str, ...] = texts(
         "addresses of proxies whose headers X-Forwarded-For and X-Forwarded-Proto are believed")
+
+    jwt_keys: str | None = text("file or URL", "a JWK set with the keys that sign the tokens of users")
+    jwt_audience: tuple[str, ...] = texts("audiences, of which the claim `aud` of a token must name one")
+    jwt_issuer: tuple[str, ...] = texts("issuers, of which the claim `iss` of a token must be one")
+    anonymous_role: str | None = text("role", "the role of HTTP requests without a key or a token")
+    user_requests_per_minute: int = number(12_000, 1, 1 << 30, "", "requests of one user, who may send them at once")
+    user_seconds_per_minute: float = number(
+        30.0, 0.01, _DAY_S, "seconds", "that the requests and subscriptions of one user may work in a minute")
+    user_threads: int = number(4, 1, 1000, "", "requests of one user that run at a time; the others wait")
+    user_subscriptions: int = number(100, 1, 1_000_000, "", "subscriptions of one user, and as many WebSockets")
 
     threads: int | None = number(None, 1, 1000, "", "statements that run at a time; by default 16 over HTTP")
     queue: int | None = number(
@@ -61,3 +71,5 @@ class ServerOptions(Declared):
     graphql_page_rows: int = number(1000, 1, 1_000_000, "", "rows of one list in it")
     graphql_written_rows: int = number(10_000, 1, 1_000_000, "", "rows that it may pass to mutations")
     graphql_introspection: bool = flag(True, "whether clients may ask for the schema, as GraphiQL does")
+    graphql_operations: str | None = text(
+        "path", "a file or folder with the only GraphQL operations that are run, except for an admin's key")

@@ -68,13 +68,18 @@ class Pages:
         return self._text
 
     def _make_room(self) -> None:
-        """Closes the result that was read least recently, if there are too many. A reader never closes a writer's."""
+        """Closes the result that was read least recently, if there are too many. A reader never closes a writer's,
+        and a user who has several closes one of these."""
         others: list[Pages] = list(self._service.cursors.values())
         limit = self._service.options.results_max
         is_full = len(others) >= limit
         if self._caller.is_reader:
             others = [other for other in others if other._caller.is_reader]
             is_full = is_full or len(others) >= readers_part(limit)
+        if (user := self._caller.user) is not None:
+            own = [other for other in others if other._caller.user and other._caller.user.subject == user.subject]
+            if len(own) >= self._service.options.user_threads:
+                is_full, others = True, own
         if is_full and others:
             others[0].close()
 
@@ -129,4 +134,4 @@ async def get(call: Call[None]) -> Response:
 
 
 OPERATIONS = (HttpOperation("GET", "/pages/{token}/{page}", get, "The next page of a result: what `next` says",
-                            path_types=PagePath, answer=dict),)
+                            path_types=PagePath, answer=dict, admits_users=True),)

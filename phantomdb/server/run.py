@@ -15,7 +15,7 @@ from phantomdb.core.options import Options
 from phantomdb.protocol.sockets import SOCKET_NAME
 from phantomdb.server import keys, logs
 from phantomdb.server.admission.admission import Admission
-from phantomdb.server.callers import is_loopback
+from phantomdb.server.callers import is_loopback, tokens_of
 from phantomdb.server.certificates import renewing, tls_context
 from phantomdb.server.cluster.home import Addresses, Home
 from phantomdb.server.connections import http_config
@@ -44,6 +44,7 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
     keys_file = Path(options.keys_folder or directory, keys.FILE_NAME)
     if join is None:                                         # a joining node gets the cluster's keys
         require_keys(host, keys_file)
+    require_usable(options)
     tls = tls_context(certificate, certificate_key)
     gc.set_threshold(*GARBAGE_THRESHOLDS)
     ending = Ending(options.shutdown_timeout_s + GRACE_S)
@@ -108,6 +109,14 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
                     server.run([life.enter_context(listener.dup())])
                 except KeyboardInterrupt:
                     return
+
+
+def require_usable(options: ServerOptions) -> None:
+    """Raises InvalidArgument if the files that options name cannot be used, before the server says that it serves."""
+    tokens_of(options)
+    if options.graphql_operations is not None:
+        from phantomdb.server.graphql_operations import watched_operations
+        watched_operations(Path(options.graphql_operations))
 
 
 def require_keys(host: str, file: Path) -> None:

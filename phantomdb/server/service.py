@@ -29,12 +29,14 @@ from phantomdb.core.query import context
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import StatementCancelled, StatementTimeout
 from phantomdb.core.stopping import thread
-from phantomdb.protocol.errors import Overloaded
+from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.quotas import Capacity, Place, Quota
 from phantomdb.server.admission.turns import Turn
 from phantomdb.server.callers import Callers
 from phantomdb.server.cluster.request_term import in_term
+from phantomdb.server.failures import Forbidden
 from phantomdb.server.leases import Lease, Leases
+from phantomdb.server.users.allowances import Allowance, Allowances
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
@@ -62,6 +64,10 @@ async def _never() -> None:
     await asyncio.Event().wait()
 
 
+def _nothing() -> None:
+    pass
+
+
 class Service:
     """The state of one application: `request.app.state.service`. Everything but `work` runs in the event loop."""
 
@@ -70,6 +76,7 @@ class Service:
         self.options, self.limits = admission.options, admission.http
         self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-request")
         self.callers = Callers(admission, self.pool)
+        self._allowances = Allowances(self.options)
         self.leases = Leases(self.limits.transactions, self.callers, self._roll_back)
         self.streams = Quota(Capacity(self.options.results_max), "streams", "--results-max")
         self.flows: set[Flow[Any]] = set()
@@ -95,7 +102,39 @@ class Service:
         caller: Caller | PhantomError = connection.state.caller
         if isinstance(caller, PhantomError):
             raise caller
+        if caller.user is not None and not connection.scope["state"].get("admits_users"):
+            raise Forbidden("this route takes a key; users reach /graphql and /collections") if caller.user.signer \
+                else Unauthorized("this route requires a key: Authorization: Bearer KEY")
         return caller
+
+    def allowance(self, caller: Caller) -> Allowance | None:
+        """The limits of a user; None for a key."""
+        return None if caller.user is None else self._allowances.of(caller.user.subject)
+
+    def hold(self, caller: Caller, what: str, most: int) -> Callable[[], None]:
+        """Counts one of the things that a user may have `most` of, until the result is called. Raises RateLimited."""
+        allowance = self.allowance(caller)
+        return _nothing if allowance is None else allowance.hold(what, most)
+
+    async def turn_of(self, caller: Caller, cancellation: Cancellation, may_hold_locks: bool
+                      ) -> tuple[Turn, Callable[[], None]]:
+        """take_turn() within the limits of a user. Call the function in the event loop when the work has ended. Raises
+        RateLimited, too."""
+        allowance = self.allowance(caller)
+        if allowance is None:
+            return await self.take_turn(caller, cancellation, may_hold_locks), _nothing
+        end = await allowance.begin(self.limits.request_timeout_s)
+        try:
+            turn = await self.take_turn(caller, cancellation, may_hold_locks)
+        except BaseException:
+            end()
+            raise
+        started_s = time.monotonic()
+
+        def ended() -> None:
+            allowance.charge(time.monotonic() - started_s)
+            end()
+        return turn, ended
 
     async def run(self, request: Request, work: Work[T], limit_s: float | None = None) -> T:
         """Run work(session) in a thread, for the caller of a request whose body has been read. `limit_s` overrides the
@@ -111,13 +150,16 @@ class Service:
         cancellation = Cancellation()
         request_session = RequestSession(self, caller, lease, cancellation)
         forget = self.callers.watch(caller, cancellation.cancel)
+        turn, account = None, _nothing
 
         def ended(_: object) -> None:
             forget()
+            account()
             request_session.leave()
 
         try:
-            turn = await self.take_turn(caller, cancellation, lease is not None) if needs_turn else None
+            if needs_turn:
+                turn, account = await self.turn_of(caller, cancellation, lease is not None)
         except BaseException:
             ended(None)
             raise
@@ -226,7 +268,8 @@ class RequestSession:
         near = self._max_staleness_s
         self._service.require(reads_anywhere=near is not None, max_staleness_s=near or 0)
         lease, caller = self._lease, self._caller
-        session = self._service.database.session(user=caller.name, role=caller.role) if lease is None else lease.session
+        session = lease.session if lease is not None else self._service.database.session(
+            user=caller.name, role=caller.role, claims=None if caller.user is None else caller.user.claims)
         session.within = self._cancellation
         try:
             # for reads outside a statement, such as a document cursor's
@@ -271,6 +314,7 @@ class Flow(Generic[T]):
         self._request_session = RequestSession(service, caller, self.lease, self._cancellation)
         self._is_stream = is_stream
         self._place: Place | None = None                     # among the streams
+        self._release: Callable[[], None] = _nothing         # ... and among those of its user
         self._turn: Turn | None = None                       # of the item that is being made
         self._asked = threading.Semaphore(0)
         self._awaited: asyncio.Future[T] | None = None       # the item that is being waited for
@@ -281,20 +325,23 @@ class Flow(Generic[T]):
     async def next(self, left: Left = _never) -> T:
         """The next item; afterwards `is_ended` says whether it was the last. Raises the errors of `work` and of
         Service.run."""
-        turn = None
+        turn, account = None, _nothing
         try:
             if self._is_stream and not self._is_begun:
+                self._release = self._service.hold(self._caller, "streams", self._service.options.user_threads)
                 self._place = self._service.streams.take(self._caller.is_reader)
-            turn = await self._service.take_turn(self._caller, self._cancellation, self.lease is not None)
+            turn, account = await self._service.turn_of(self._caller, self._cancellation, self.lease is not None)
             if self.is_ended:                                # while it waited, so no thread would end this turn
                 raise self._unheard or StatementCancelled()
         except BaseException:
             if turn is not None:
                 turn.end()
+            account()
             self.close()
             raise
         self._turn = turn
         future: asyncio.Future[T] = self._loop.create_future()
+        future.add_done_callback(lambda _: account())
         self._awaited = future
         if self._is_begun:
             self._asked.release()
@@ -365,6 +412,7 @@ class Flow(Generic[T]):
     def _end(self, last: T | None = None, error: BaseException | None = None) -> None:
         self.is_ended = True
         self._forget()
+        self._release()
         if self._place is not None:
             self._place.release()
         self._service.flows.discard(self)

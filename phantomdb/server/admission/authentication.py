@@ -10,12 +10,13 @@ from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.roles import Role
+from phantomdb.core.roles import AnyRole, Role
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 
 if TYPE_CHECKING:
     from phantomdb.server.keys import Key, KeyRing
     from phantomdb.server.scram import Exchange
+    from phantomdb.server.users.user import User
 
 CHECKS_MAX = 100                         # different secrets for one key's id that wait for their check
 NO_KEYS_LEFT = ("all keys of this server have been removed: add one by phantomdb keys add, or delete keys.json and "
@@ -24,15 +25,17 @@ log = logging.getLogger("phantomdb.server")
 
 
 class Caller(NamedTuple):
-    """`name` is what current_user returns and the log shows. `key` is None for a local user."""
+    """`name` is what current_user returns and the log shows. `key` is None for a local user, and for the `user` of an
+    application, who has come by a token or anonymously."""
 
     name: str
-    role: Role
+    role: AnyRole
     key: Key | None = None
+    user: User | None = None
 
     @property
     def is_reader(self) -> bool:
-        return self.role < Role.WRITER
+        return not isinstance(self.role, Role) or self.role < Role.WRITER
 
 
 LOCAL = Caller("local", Role.ADMIN)
@@ -137,6 +140,8 @@ class Authenticator:
 
     def knows(self, caller: Caller) -> bool:
         """Whether a caller who was admitted would still be."""
+        if caller.user is not None:
+            return caller.user.refusal is None
         if self._keys is None:
             return True
         try:
@@ -148,7 +153,8 @@ class Authenticator:
     def require(self, caller: Caller) -> None:
         """Raises Unauthorized if the caller is no longer admitted."""
         if not self.knows(caller):
-            raise Unauthorized("the key was removed" if caller.key else "the server has keys now: send one")
+            raise Unauthorized(caller.user.refusal if caller.user else "the key was removed" if caller.key else
+                               "the server has keys now: send one")
 
     def look(self) -> None:
         """Brings `generation` up to date. It raises nothing."""

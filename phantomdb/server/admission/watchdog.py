@@ -1,4 +1,5 @@
-"""A thread that ends what has run out of time, and what was started with a key that has been removed since."""
+"""A thread that ends what has run out of time, and what was started with a key that has been removed since, or
+with a token that has expired."""
 from __future__ import annotations
 
 import logging
@@ -30,7 +31,7 @@ class Watchdog:
         """Calls `end` once the caller is no longer admitted, unless the returned function was called. A watch with a
         `name` replaces the caller's earlier one of that name."""
         token = object() if name is None else name
-        if self._keys.can_change:
+        if self._keys.can_change or caller.user is not None:
             with self._mutex:
                 self._by_caller.setdefault(caller, {})[token] = end
                 self._start()

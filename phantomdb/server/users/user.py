@@ -1,0 +1,48 @@
+"""What the server knows of a user."""
+from __future__ import annotations
+
+import ipaddress
+import math
+import time
+from collections.abc import Callable
+from typing import NamedTuple, TypeGuard
+
+import msgspec
+
+from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC
+
+
+class User(NamedTuple):
+    """`subject`: whose limits count. `claims`: JSON. `signer`: the key of the token, which `has_key` looks for."""
+
+    subject: str
+    claims: str
+    expires_at: float = math.inf
+    signer: bytes = b""
+    has_key: Callable[[bytes], bool] | None = None
+
+    def __repr__(self) -> str:
+        return f"User({self.subject!r})"                     # `signer` may be a secret
+
+    @property
+    def refusal(self) -> str | None:
+        """Why the user is no longer admitted."""
+        if time.time() >= self.expires_at:
+            return "the token has expired"
+        return None if self.has_key is None or self.has_key(self.signer) else "the key of the token was removed"
+
+
+def is_users_role(name: object) -> TypeGuard[str]:
+    """Whether a token or an anonymous caller may have a role of this name: never one that needs no grants."""
+    return isinstance(name, str) and name.lower() not in ("", OWNER, PUBLIC, *BUILT_IN)
+
+
+def anonymous(role: str, address: str) -> User:
+    """Anonymous callers are told apart by their address; in IPv6 by its network, as one client has all of that."""
+    if ":" in address:
+        try:
+            parsed = ipaddress.IPv6Address(address)
+            address = str(parsed.ipv4_mapped or ipaddress.IPv6Network((int(parsed), 64), strict=False))
+        except ValueError:
+            pass
+    return User(f"address {address}", msgspec.json.encode({"role": role}).decode())
