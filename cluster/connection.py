@@ -1,6 +1,7 @@
 """One outgoing connection to another node, which tries the node's addresses and the cluster's keys in turn."""
 from __future__ import annotations
 
+import select
 from collections.abc import Callable
 from itertools import count
 
@@ -18,10 +19,11 @@ def endpoint(ip: str, port: str) -> str:
 
 
 class Connection:
-    """`new_socket` makes a DEALER with the options that this connection needs."""
+    """`new_socket` makes a DEALER with the options that this connection needs. `news` has an event from when the
+    connection begins or ends until tend() has seen that."""
 
-    def __init__(self, new_socket: Callable[[], zmq.Socket[bytes]], port: str) -> None:
-        self._new_socket, self._port = new_socket, port
+    def __init__(self, new_socket: Callable[[], zmq.Socket[bytes]], port: str, news: select.epoll) -> None:
+        self._new_socket, self._port, self._news = new_socket, port, news
         self._sockets: tuple[zmq.Socket[bytes], zmq.Socket[bytes]] | None = None     # the DEALER and its monitor
         self._ip = ""
         self._keys: Keys | None = None
@@ -61,6 +63,7 @@ class Connection:
             socket.curve_secretkey = keys.secret
         self._sockets = socket, socket.get_monitor_socket(
             zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED, f"inproc://monitor-{next(_monitors)}")
+        self._news.register(self._sockets[1].fileno(), select.EPOLLIN)
         socket.connect(endpoint(ip, self._port))
 
     def send(self, frame: bytes) -> bool:
@@ -83,6 +86,7 @@ class Connection:
     def close(self) -> None:
         if self._sockets:
             socket, monitor = self._sockets
+            self._news.unregister(monitor.fileno())
             socket.disable_monitor()                         # first: an event for a closed monitor blocks ZeroMQ
             monitor.close()
             socket.close()

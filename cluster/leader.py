@@ -159,12 +159,18 @@ class Leader:
         if self.is_quiet:
             self.is_quiet, self.next_round = False, now
 
+    def vouch(self, now: float) -> None:
+        """While it is quiet, a follower that has answered the last round and is still connected counts as answering."""
+        for peer in self.peers.values() if self.is_quiet else ():
+            if peer.round == self.rounds.newest and not peer.is_lost:
+                peer.answered = now
+
     def heartbeat(self, peer: Peer, number: int) -> Heartbeat:
         raft, index = self.raft, self.term_index
         # An entry before the oldest section has no known term. Such a follower gets a checkpoint anyway.
         match = peer.match if peer.match >= index.sections[0].index else 0
         return Heartbeat(raft.replica, peer.replica, raft.term, number, raft.committed, match, index.at(match).term,
-                         index.newest.last)
+                         index.newest.last, self.is_quiet)
 
     # ---- sending entries -------------------------------------------------------------------------
 

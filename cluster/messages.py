@@ -43,6 +43,7 @@ class Heartbeat(Message, frozen=True, array_like=True, tag=3):
     match: Number = 0                # the newest entry that the follower has acknowledged
     match_term: Number = 0
     last: Number = 0                 # the leader's newest entry
+    is_quiet: bool = False           # the next one may take Settings.quiet_s
 
 
 class HeartbeatReply(Message, frozen=True, array_like=True, tag=4):

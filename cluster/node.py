@@ -4,7 +4,8 @@
     messages ----------ZeroMQ--------+--> step, tick, turn of each -+--> what is committed becomes visible
     a disk has synced ----eventfd----+    replica that is due       +--> a sync, when something was written
 
-The loop never waits for a disk, so heartbeats do not either.
+The loop never waits for a disk, so heartbeats do not either. While nothing is under way it sleeps through its ticks:
+on a busy machine each waking costs far more than its work.
 """
 from __future__ import annotations
 
@@ -15,7 +16,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import closing, suppress
 from functools import partial
-from math import ceil
+from math import ceil, inf
 from typing import Protocol, TypeVar
 
 import zmq
@@ -32,11 +33,12 @@ from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT, LocalReplica, Replace
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.cluster.transport import Transport
+from phantomdb.cluster.transport import CALM_S, Transport
 from phantomdb.cluster.work import Work
 
 T = TypeVar("T")
 TICK_S = 0.05
+IDLE_PASSES = 6                      # more of them between two ticks mean load
 HELD_UP_S = 5.0                      # how long to wait for a silent but connected node: a long query may hold its GIL
 QUIET_S = 2.0                        # between the heartbeats of an idle group
 
@@ -49,7 +51,11 @@ class Service(Protocol):
         """A frame from that node. Frames may be lost, and small ones overtake large ones."""
 
     def tick(self, there: set[int], now: float) -> None:
-        """Every TICK_S. `there`: the other nodes that have been connected since the last tick."""
+        """Every TICK_S from the time that due() names, and else every CALM_S. `there`: the other nodes that have been
+        connected since the last tick."""
+
+    def due(self) -> float:
+        """The time before which it has nothing to do, unless something happens."""
 
     def work(self) -> None:
         """In each pass, before the replicas take their turns: what it appends to their logs is sent at once."""
@@ -205,17 +211,21 @@ class Node:
 
     def _take_turns(self) -> None:
         poller, waker, calls = self._poller, self._work.waker, self._work.calls
-        for socket in (waker, *self.transport.sockets()):
+        news = self.transport.news.fileno()
+        for socket in (waker, news, *self.transport.sockets()):
             poller.register(socket, zmq.POLLIN)
-        next_tick = time.monotonic()
+        next_tick = wakes_at = time.monotonic()
+        passes = 0                                           # since the last tick
         while not self._is_ending:
             has_messages = False
-            for source, _ in poller.poll(max(0, ceil((next_tick - time.monotonic()) * 1000))):
+            for source, _ in poller.poll(max(0, ceil((wakes_at - time.monotonic()) * 1000))):
                 if source == waker:
                     os.eventfd_read(waker)
                 elif replica := self._by_waker.get(source):
                     os.eventfd_read(replica.waker)
                     replica.is_due = True
+                elif source == news:
+                    next_tick = 0.0
                 else:
                     has_messages = True
             while calls:
@@ -231,6 +241,15 @@ class Node:
             self._turn()
             if self._service:
                 self._service.turn(time.monotonic())
+            passes = 0 if is_due else passes + 1             # under load it is cheaper to tick than to ask
+            wakes_at = max(next_tick, self._due(next_tick - TICK_S)) if passes < IDLE_PASSES else next_tick
+
+    def _due(self, ticked: float) -> float:
+        """When the next tick is needed."""
+        if not self.transport.is_calm:
+            return 0.0
+        return min(ticked + CALM_S, self._service.due() if self._service else inf,
+                   *(replica.due(ticked) for replica in self.replicas.values()))
 
     def _receive(self) -> None:
         for message in self.transport.receive():

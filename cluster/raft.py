@@ -92,6 +92,7 @@ class Raft(RaftState):
         self._votes: set[int] = set()
         self._attempts = 0
         self._heard = now
+        self._quiet_until = 0.0                              # a quiet leader's next heartbeat is not overdue before
         self._is_lost = True                                 # whether the leader seems to be gone
         self._reset_election_timer(now)
         if self.members.newest_id == 1 and self.members.voters == (1,):
@@ -129,11 +130,12 @@ class Raft(RaftState):
             if self._may_lead() or (silent_s > LAST_RESORT * self.settings.election_max_s and self._is_learner()):
                 self._become_pre_candidate(now, f"it has heard from no leader for {silent_s:.1f} s")
 
-    def is_idle(self, now: float) -> bool:
-        """Whether a tick would have no effect, and need no turn."""
+    @property
+    def idle_until(self) -> float:
+        """Before this time a tick would have no effect, and need no turn."""
         if self.leading:
-            return self.leading.is_quiet and now < self.leading.next_round
-        return not self._is_lost and now < self._heard + self.settings.held_up_s
+            return self.leading.next_round if self.leading.is_quiet else 0.0
+        return 0.0 if self._is_lost else self._heard + self.settings.held_up_s
 
     def step(self, message: AnyMessage, now: float) -> None:
         if message.to != self.replica:
@@ -172,7 +174,7 @@ class Raft(RaftState):
         if self.leading:
             if peer := self.leading.peers.get(replica):
                 peer.is_lost = True
-                self.leading.stay_awake(now)                 # or the other followers would vote for it when it is back
+                self.leading.stay_awake(now)
         elif replica == self.leader:
             self.leader, self._is_lost = 0, True             # clients now wait here for the next leader
             voters = [voter for voter in self.members.voting if voter != replica]
@@ -340,6 +342,8 @@ class Raft(RaftState):
             self.leading.stay_awake(now)
         if not message.is_transfer and (self.leading or now < self._heard + self.settings.election_min_s):
             return                                           # the leader lease
+        if message.pre_vote and not self._is_lost and now < self._quiet_until:
+            return
         if message.pre_vote:
             granted = message.term > self.term and self._is_up_to_date(message)
             if granted:
@@ -371,11 +375,13 @@ class Raft(RaftState):
             self._followed = leader, self.term
             self._set_role(Role.FOLLOWER, f"node {leader} leads")
         self._heard = now
-        self._is_lost = False
+        self._is_lost, self._quiet_until = False, 0.0
         self._reset_election_timer(now)
 
     def _step_follower(self, message: Heartbeat | Append | Behind | TakeOver, now: float) -> None:
         if isinstance(message, Heartbeat):
+            if message.is_quiet:
+                self._quiet_until = now + self.settings.quiet_s + self.settings.election_min_s
             self._answer_heartbeat(message)
         elif isinstance(message, Append):
             self._append_entries(message)

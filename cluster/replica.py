@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import Future
 from functools import partial
+from math import inf
 from typing import TypeVar
 
 from phantomdb.cluster.checkpoints import Checkpoint, CheckpointMessage
@@ -32,6 +33,7 @@ T = TypeVar("T")
 ROOT = -1                            # in place of a group's number
 ANSWER_S = 0.5                       # how long a read waits for the leader's read index
 PAUSE_S = 0.05                       # before it asks again
+SETTLE_S = 1.0                       # after a step-down, in which the commits that waited get their outcome
 PROLONG_S = 1.0                      # between two extensions of the time that commits wait for a majority
 logger = logging.getLogger("phantomdb.cluster")
 
@@ -63,7 +65,8 @@ class LocalReplica:
         self._reads: dict[int, tuple[float, Confirmed]] = {}             # by number: (deadline, callback)
         self._ready: list[tuple[int, int]] = []                          # (entry that must be visible, number)
         self._read_number = int.from_bytes(os.urandom(7), "little")      # random, so that a restart reuses no number
-        self._requests_seen = 0
+        self._uses = 0                                       # of its lease, at the last tick
+        self._led_at = -inf
         self._is_recovering = False
         self._prolonged = time.monotonic()
         self._arrival = IncomingCheckpoint(log.store.file_system, log.store.directory)
@@ -151,7 +154,7 @@ class LocalReplica:
     def stop(self) -> None:
         self.is_stopped, self.is_leading = True, False
         self.log.follow()
-        self._refuse_reads(float("inf"))
+        self._refuse_reads(inf)
 
     def confirm(self, confirmed: Confirmed) -> None:
         """Have `confirmed` called with True once all that was committed before this call is visible here, or with
@@ -184,19 +187,28 @@ class LocalReplica:
                 raft.lost(replica, now)
             elif node in arriving:
                 raft.arriving(replica, arriving[node], now)
-        if raft.leading and self.requests != self._requests_seen:
-            self._requests_seen = self.requests
-            raft.leading.stay_awake(now)
+        if raft.leading:
+            self._led_at, uses = now, self.requests + self.log.replica.lease_uses
+            if uses != self._uses:
+                self._uses = uses
+                raft.leading.stay_awake(now)
+            raft.leading.vouch(now)
         self.log.replica.expire()
         if self._reads:
             self._refuse_reads(now)
-        if raft.is_idle(now):
+        if now < raft.idle_until:
             return
         self.is_due = True
         raft.tick(now)
         if now >= self._prolonged + PROLONG_S and raft.leading and raft.leading.progressed(now) > self._prolonged:
             self._prolonged = now
             self.log.replica.prolong()                       # a slow link is no reason to give up on a commit
+
+    def due(self, now: float) -> float:
+        """When it needs the next tick."""
+        if self._reads or (not self.raft.leading and now < self._led_at + SETTLE_S):
+            return now
+        return self.raft.idle_until
 
     def turn(self) -> Turn:
         """The caller sends the messages, and then calls sent()."""
@@ -282,7 +294,7 @@ class LocalReplica:
         self._arrived = None
         if (self.is_frozen and has_all and not self.raft.leading) or self.raft.needs(section):
             self.is_frozen, self.is_installing = False, True
-            self._refuse_reads(float("inf"))
+            self._refuse_reads(inf)
             self._work.in_thread(self._replace_store, self._note_installed)
         else:
             self.copying.resume()

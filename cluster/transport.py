@@ -23,6 +23,7 @@ key is refused before any of its messages is read.
 from __future__ import annotations
 
 import errno
+import select
 import struct
 import time
 from collections import deque
@@ -55,12 +56,14 @@ CONTROL_FRAMES_MAX = 1000            # that wait for one connection
 BULK_FRAMES_MAX = 2 * WHOLE_BYTES_MAX // PIECE_BYTES
 FRAMES_A_TURN = 256                  # received, or sent as pieces to one node
 # ZeroMQ's own threads exchange pings, so neither the GIL nor a disk delays them. Any whole frame counts as an answer.
-PING_MS = 200
+CONTROL_PING_MS, BULK_PING_MS, RECEIVER_PING_MS = 300, 1000, 500
 CONTROL_TIMEOUT_MS = 800             # after that, a node counts as lost
 BULK_TIMEOUT_MS = 4000               # longer, since the end of this connection loses a frame that is half sent
 RECEIVER_TIMEOUT_MS = 30_000         # only frees what a vanished sender has left
 REBIND_S = 10.0
+CALM_S = 0.5                         # between looks at the connections, while all are up and have nothing to send
 _ZAP_DOMAIN = b"phantomdb"
+_EVENTS, _POLLIN = int(zmq.EVENTS), int(zmq.POLLIN)
 _SENDER = struct.Struct("<I")
 
 Received = AnyMessage | CheckpointMessage | KeyMessage | GroupMessage | GroupCheckpointMessage | Report | Request
@@ -105,6 +108,10 @@ class _Link:
         self._send_backlog()
         was_up = self.control.tend(self.host.ips, keys, now)
         return self.control.last_answer() != UNREACHABLE and was_up
+
+    @property
+    def is_calm(self) -> bool:
+        return self.bulk.is_up and not self._backlog
 
     def read_receipts(self) -> None:
         receipt = self.bulk.last_answer()
@@ -155,6 +162,8 @@ class Transport:
         self._context.linger = 0
         self._links: dict[int, _Link] = {}
         self._assembly = Assembly()
+        self.news = select.epoll()                           # readable: a connection has begun or ended; call there()
+        self._calm_until = 0.0
         self.refused = 0                                     # frames that were malformed or from another cluster
         if keys:
             # libzmq asks here about each connection before it lets it in.
@@ -162,7 +171,7 @@ class Transport:
             self._doorman.bind("inproc://zeromq.zap.01")
         else:
             self._doorman = None
-        self._receiver = self._socket(zmq.ROUTER, RECEIVER_TIMEOUT_MS, BULK_FRAMES_MAX)
+        self._receiver = self._socket(zmq.ROUTER, RECEIVER_PING_MS, RECEIVER_TIMEOUT_MS, BULK_FRAMES_MAX)
         self._receiver.ipv6 = ":" in ip
         if keys:
             self._receiver.curve_server = True
@@ -176,19 +185,19 @@ class Transport:
         self._endpoint = self._receiver.getsockopt_string(zmq.LAST_ENDPOINT)
         self.address = self._endpoint.removeprefix("tcp://")
 
-    def _socket(self, kind: int, timeout_ms: int, frames_max: int) -> zmq.Socket[bytes]:
+    def _socket(self, kind: int, ping_ms: int, timeout_ms: int, frames_max: int) -> zmq.Socket[bytes]:
         socket = self._context.socket(kind)
         socket.maxmsgsize = FRAME_BYTES_MAX
         socket.sndhwm = socket.rcvhwm = frames_max
-        socket.heartbeat_ivl, socket.heartbeat_timeout = PING_MS, timeout_ms
+        socket.heartbeat_ivl, socket.heartbeat_timeout = ping_ms, timeout_ms
         socket.handshake_ivl = 2000
         return socket
 
     def _control_socket(self) -> zmq.Socket[bytes]:
-        return self._socket(zmq.DEALER, CONTROL_TIMEOUT_MS, CONTROL_FRAMES_MAX)
+        return self._socket(zmq.DEALER, CONTROL_PING_MS, CONTROL_TIMEOUT_MS, CONTROL_FRAMES_MAX)
 
     def _bulk_socket(self) -> zmq.Socket[bytes]:
-        socket = self._socket(zmq.DEALER, BULK_TIMEOUT_MS, BULK_FRAMES_MAX)
+        socket = self._socket(zmq.DEALER, BULK_PING_MS, BULK_TIMEOUT_MS, BULK_FRAMES_MAX)
         socket.probe_router = True                           # sends the empty frame
         return socket
 
@@ -211,10 +220,12 @@ class Transport:
         host, port = self._place(address)
         self.forget(replica)
         link = self._links[replica] = _Link(
-            address, Host(host), Connection(self._control_socket, port), Connection(self._bulk_socket, port))
+            address, Host(host), Connection(self._control_socket, port, self.news),
+            Connection(self._bulk_socket, port, self.news))
         link.tend(self._keys, time.monotonic())
 
     def forget(self, replica: int) -> None:
+        self._calm_until = 0.0
         if link := self._links.pop(replica, None):
             link.control.close()
             link.bulk.close()
@@ -223,12 +234,22 @@ class Transport:
         """The replicas that have been connected both ways since the last call. Their processes are alive, even if they
         are silent. Call it at each tick: it also looks after names, connections and pieces."""
         now = time.monotonic()
+        if now < self._calm_until and not self.news.poll(0):
+            return {*self._links}
+        self._calm_until = 0.0
         self._assembly.expire(now)
         there = {replica for replica, link in self._links.items() if link.tend(self._keys, now)}
         for link in self._links.values():
             if not link.control.is_up and link.inbound and link.reads_backwards:
                 self._receiver.send_multipart([link.inbound, UNREACHABLE])
+        if len(there) == len(self._links) and all(link.is_calm for link in self._links.values()):
+            self._calm_until = now + CALM_S
         return there
+
+    @property
+    def is_calm(self) -> bool:
+        """Whether there() needs to be called only every CALM_S, and for `news`."""
+        return self._calm_until > 0
 
     def arriving(self) -> dict[int, int]:
         """For each replica to which a large frame is on its way: how many of its bytes have arrived."""
@@ -236,7 +257,7 @@ class Transport:
 
     def use_keys(self, keys: tuple[Keys, ...]) -> None:
         """Listen with the first, and connect with any. Connections that were made with other keys end."""
-        before, self._keys = self._keys[0], keys
+        before, self._keys, self._calm_until = self._keys[0], keys, 0.0
         if keys[0] == before:
             return
         self._receiver.unbind(self._endpoint)
@@ -317,6 +338,8 @@ class Transport:
 
     def _send_bulk(self, replica: int, kind: bytes, body: bytes) -> bool:
         link = self._links.get(replica)
+        if len(body) > PIECE_BYTES:                          # later ticks may have to send the rest
+            self._calm_until = 0.0
         return link is not None and link.send_bulk(self._head, kind, body)
 
     # ---- receiving -------------------------------------------------------------------------------
@@ -326,6 +349,8 @@ class Transport:
         if self._doorman:
             self._let_in(self._doorman)
         for _ in range(FRAMES_A_TURN):
+            if not self._receiver.get(_EVENTS) & _POLLIN:    # much cheaper than the exception of an empty socket
+                return
             try:
                 parts = self._receiver.recv_multipart(zmq.NOBLOCK)
             except zmq.Again:
@@ -371,3 +396,4 @@ class Transport:
         for replica in list(self._links):
             self.forget(replica)
         self._context.destroy(linger=0)
+        self.news.close()

@@ -9,6 +9,8 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from phantomdb.cluster.frames import ReplicaReport, Report
 from phantomdb.cluster.groups import map as maps
 from phantomdb.cluster.groups import placement, steering, stores
@@ -126,6 +128,10 @@ class Groups:
             self.node.post(self._report)
         self._is_due.set()
 
+    def _let_root_be_quiet(self) -> None:
+        """The first call after a pause then waits for a round trip, as most calls to spread tables do anyway."""
+        self.node.raft.settings = replace(self.node.raft.settings, quiet_s=QUIET_S)
+
     def _report(self) -> None:
         held = {replica.group: replica for replica in self.held()}
         replicas = [self._report_of(replica) for replica in held.values()]
@@ -170,6 +176,8 @@ class Groups:
                 self._is_ending.wait(QUIET_S)
             except (ChangeRefused, LogFull, PhantomError, TimeoutError):     # the next turn tries again
                 pass
+        if known.groups and not self.node.raft.settings.quiet_s:
+            self.node.post(self._let_root_be_quiet)
         if known.groups or self.held():
             self._look_after_stores()
             self.node.post(self._report)
@@ -212,7 +220,7 @@ class Groups:
         self._run(group.number, made, store)
 
     def _run(self, group: int, made: Made, store: LocalStore) -> None:
-        def replace(arrival: IncomingCheckpoint) -> LocalStore:
+        def reopen(arrival: IncomingCheckpoint) -> LocalStore:
             nonlocal store
             store.close()
             arrival.install(store)
@@ -221,7 +229,7 @@ class Groups:
                                                  "is": "up to date by another node's tables"}})
             return store
 
-        self.node.add(group, made.replica, StoreLog(store), replace)
+        self.node.add(group, made.replica, StoreLog(store), reopen)
 
     def _steer(self, group: Group) -> None:
         replica = self.replica(group.number)

@@ -204,6 +204,11 @@ class Requests:
         if request.number:
             self._queue(node, answer, size)
 
+    @property
+    def is_waiting(self) -> bool:
+        """Whether the next tick may have something to send, or to give up."""
+        return any(peer.unsent or peer.waiting for peer in self._peers.values())
+
     def tick(self, there: set[int]) -> None:
         lost, self.there, now = self.there - there, there, self._tasks.now()
         for node, peer in self._peers.items():

@@ -191,6 +191,9 @@ class Transactions:
     def tick(self, there: set[int], _now: float) -> None:
         self.agent.tick(there)
 
+    def due(self) -> float:
+        return 0.0 if self.agent.requests.is_waiting else self.agent.tasks.due()
+
     def work(self) -> None:
         submitted, tasks = self._submitted, self.agent.tasks
         self._is_awake = False                               # first: work that comes later wakes the loop again

@@ -100,6 +100,10 @@ class Tasks:
         self.sleep(seconds).then(lambda _: is_in_time.set(False))
         return is_in_time
 
+    def due(self) -> float:
+        """When the next sleep ends."""
+        return self._timers[0][0] if self._timers else float("inf")
+
     def run(self) -> None:
         """Run all that can go on, until all wait."""
         timers, ready = self._timers, self._ready

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -183,7 +184,7 @@ def test_an_idle_group_goes_quiet_and_a_read_wakes_it(three: Cluster) -> None:
     spread(three.any)
     eventually(three.leaders_are_as_mapped)
     leader = eventually(lambda: (found := three.leader(0)).raft.leading.is_quiet and found)
-    eventually(lambda: not leader.log.replica.strict_ts())
+    eventually(lambda: leader.raft.lease_until < time.monotonic())
     term = leader.raft.term
     for replica in three.replicas(0):
         replica.catch_up(60)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from servers import Server, are_equal, eventually, status
+from servers import Server, are_equal, eventually, spread, status
 
 sys.path.append(str(Path(__file__).parents[1] / "unit"))
 
@@ -41,3 +41,17 @@ def test_leadership_is_handed_over(browser: Browser) -> None:
     leader = "return document.querySelector('.leader [data-label=Node] span').textContent"
     browser.wait("new leader", lambda: browser.run(leader) == "3")
     assert status(browser.servers[0])["leader"] == 3         # type: ignore[attr-defined]
+
+
+@pytest.mark.long
+def test_groups_are_shown_by_node(browser: Browser) -> None:
+    spread(browser.servers[0])                               # type: ignore[attr-defined]
+    browser.open("/#/nodes")
+    browser.wait("groups", lambda: "have 3 replicas, and survive the failure of 1 node." in browser.text())
+    assert browser.run("return [...document.querySelectorAll('.groups tbody tr')].map("
+                       "row => [...row.querySelectorAll('.replica')].map(cell => cell.textContent).sort())"
+                       ) == [["holds", "holds", "leads"]] * 4
+    assert browser.run("return document.querySelector('.nodes').scrollWidth") <= 320
+    browser.servers[2].process.kill()                        # type: ignore[attr-defined]
+    browser.wait("a silent node", lambda: browser.run("return document.querySelectorAll('.troubled').length") == 4)
+    browser.wait("the warning", lambda: "Spread tables survive no further failure." in browser.text())

@@ -81,6 +81,9 @@ class Replica:
     def strict_ts(self) -> int:
         """The newest committed timestamp at some moment during this call, so that a local read at it is up to date. 0:
         the lease has expired, and consensus must be asked."""
+    @property
+    def lease_uses(self) -> int:
+        """How often strict_ts() was called."""
     def wait(self, index: int, timeout_ms: int) -> bool:
         """Waits until all entries up to this one are visible here; False on timeout."""
     @property

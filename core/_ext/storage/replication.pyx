@@ -86,6 +86,7 @@ cdef class Replica:
     cdef list readers
     cdef uint64_t removed_bytes      # by all cuts
     cdef uint64_t lease_until_ns     # atomic
+    cdef readonly uint64_t lease_uses        # calls of strict_ts()
     cdef uint64_t term_count         # how often it has begun to lead
     cdef uint64_t grace_until_ns     # of the commits that waited when it last stopped leading
     cdef bint has_ended
@@ -520,6 +521,7 @@ cdef class Replica:
         """The newest committed timestamp at some moment during this call, so that a local read at it is up to date. 0:
         the lease has expired, and consensus must be asked."""
         cdef uint64_t ts = load_u64(&self.engine.visible_ts)
+        self.lease_uses += 1
         # Read the timestamp before the clock: the thread may be suspended for long in between.
         full_fence()
         return ts if monotonic_ns() < load_u64(&self.lease_until_ns) else 0

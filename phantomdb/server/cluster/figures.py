@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 
 from phantomdb.cluster.commit_times import BOUNDS_S
+from phantomdb.server.cluster.groups.figures import figures_of_groups
 
 if TYPE_CHECKING:
     from phantomdb.server.cluster.member import Member
@@ -47,6 +48,8 @@ class ClusterFigures:
                 if node.lag_s is not None:
                     lag.add_metric([str(node.node)], node.lag_s)
             yield from (alive, lag, differs, compared)
+        if status.spread is not None:
+            yield from figures_of_groups(status.spread, self._member.replica)
         bounds = [*map(str, BOUNDS_S), "+Inf"]
         yield HistogramMetricFamily(
             "phantomdb_cluster_commit_seconds", "Time until a majority has a commit of this leader, sampled",

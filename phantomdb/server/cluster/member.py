@@ -478,7 +478,7 @@ class Member:
         """This node's view of the cluster."""
         seen = self.node.call(partial(status.seen, self.identity, self.comparison.problems(),
                                       self.comparison.compared_at))
-        seen.spread = groups_status.seen(self.groups, seen.survives)
+        seen.spread = groups_status.seen(self.groups)
         return seen
 
 

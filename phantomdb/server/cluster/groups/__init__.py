@@ -1,5 +1,5 @@
 """A server's part in the groups of spread tables, above cluster/groups/.
 
     spreading.py     `cluster spread`: makes the groups, and moves the declared tables into them
-    status.py        which node holds and leads what, and what may fail
+    status.py        which node holds and leads what, and what may fail; figures.py has that for /metrics
 """

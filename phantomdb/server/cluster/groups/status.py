@@ -49,16 +49,18 @@ class Spread(Struct):
     groups: list[GroupStatus]
 
 
-def seen(groups: Groups, root_survives: int | None) -> Spread | None:
-    """None: the cluster is not spread."""
+def seen(groups: Groups) -> Spread | None:
+    """None: the cluster is not spread. Every node sees about the same."""
     known, reports = groups.map, groups.reports
     if not known.groups:
         return None
     replicas = {(one.group, one.replica): one for report in reports.last().values() for one in report.replicas}
     leaders, alive = reports.of_leaders(), {*reports.recent()}
     shown = [_group(group, leaders.get(group.number), replicas, alive) for group in known.groups]
-    counts = [count for count in (root_survives, *(group.survives for group in shown)) if count is not None]
-    return Spread(known.phase, known.copies, min(counts) if len(counts) > len(shown) else None, shown)
+    voters = groups.node.raft.members.voters
+    counts = [group.survives for group in shown if group.survives is not None]
+    of_root = len(alive.intersection(voters)) - (len(voters) // 2 + 1)
+    return Spread(known.phase, known.copies, min(of_root, *counts) if len(counts) == len(shown) else None, shown)
 
 
 def _group(group: Group, leader: ReplicaReport | None, reports: dict[tuple[int, int], ReplicaReport], alive: set[int]

@@ -2,6 +2,7 @@
 
 import {request} from "./api.js"
 import {announce, button, element} from "./dom.js"
+import {GroupsView} from "./groups.js"
 
 const LOOK_MS = 1000
 const COLUMNS = ["Node", "Address", "Role", "Answers", "Behind", "Data", ""]
@@ -39,9 +40,10 @@ export class NodesPage {
     constructor() {
         this.verdict = element("p", {class: "verdict", role: "status"})
         this.body = element("tbody")
-        this.table = element("table", {}, element("thead", {}, element("tr", {}, COLUMNS.map(name =>
+        this.table = element("table", {class: "members"}, element("thead", {}, element("tr", {}, COLUMNS.map(name =>
             element("th", {scope: "col"}, name || element("span", {class: "unseen"}, "Action"))))), this.body)
-        this.content = element("div", {}, element("h1", {}, "Nodes"), this.verdict, this.table)
+        this.groups = new GroupsView()
+        this.content = element("div", {}, element("h1", {}, "Nodes"), this.verdict, this.table, this.groups.element)
         this.element = element("section", {class: "nodes"}, this.content)
     }
 
@@ -73,6 +75,7 @@ export class NodesPage {
 
     #fill(cluster) {
         this.table.hidden = !cluster.nodes.length
+        this.groups.fill(cluster)
         if (!cluster.nodes.length) {
             this.#say("This server stands alone. phantomdb serve NEW-FOLDER --join HOST:PORT, with its --node-port, "
                 + "makes another one that follows it.", false)
