@@ -52,6 +52,9 @@ class LocalStore(StoreFiles):
         super()._open(replace(resolved, level_count=options.level_count))
         self.engine.installer = weakref.WeakMethod(self._install)
         self._take_options(named, is_of_cluster=options.replicated or self.tree.log_start is not None)
+        if self.tree.log_start is not None:
+            from phantomdb.core.storage.spread.rules import find_rules
+            find_rules(self.engine)
         if options.replicated:
             from phantomdb.core.storage.replication import replicate
             self.replica = replicate(self)

@@ -29,6 +29,7 @@ from ..storage.guard cimport guard_enter, guard_exit
 from ..storage.hashing cimport key_hash, slot_of_hash
 from ..storage.keys cimport Key, MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIX_BYTES, key_too_long
 from ..storage.platform cimport load_ptr
+from ..storage.routed cimport routes_key, routing_of
 from ..storage.scan cimport Row, Scan, open_scan
 from ..storage.status cimport BUSY, CORRUPTION, NO_OFFSET, fail, raise_status
 from ..storage.transaction cimport TransactionCore, TransactionKeySpace
@@ -56,6 +57,8 @@ cdef uint64_t VERSION_HASH = key_hash(PyBytes_AS_STRING(VERSION_KEY), 2)
 
 cdef enum:
     KEY_STACK_BYTES = 256
+    IS_HERE = 2
+    ROUTED_ROWS = 1024               # that an index leads to, and that are asked for at once
 
 
 cdef inline int checked(int status) except -1:
@@ -120,9 +123,24 @@ cdef int read_once(Engine engine, const char *key, size_t key_size, uint64_t has
     return status
 
 
+cdef int read_routed(Engine engine, const char *key, size_t key_size, uint64_t snapshot, Buffer *out) except -1:
+    """1 or 0, as read_committed; IS_HERE: the key lies in this engine."""
+    cdef object value = routing_of(engine).read(key[:key_size], snapshot)
+    if value is None or value is False:
+        return 0 if value is None else IS_HERE
+    if out != NULL:
+        checked(buffer_append(out, PyBytes_AS_STRING(value), len(<bytes?> value)))
+    return 1
+
+
 cdef int read_committed(Engine engine, const char *key, size_t key_size, uint64_t hash_value, uint64_t snapshot,
                         Buffer *out) except -1:
-    cdef int status = read_once(engine, key, key_size, hash_value, snapshot, False, out)
+    cdef int status = IS_HERE
+    if routes_key(engine, key, key_size):
+        status = read_routed(engine, key, key_size, snapshot, out)
+    if status != IS_HERE:
+        return status
+    status = read_once(engine, key, key_size, hash_value, snapshot, False, out)
     if status == BUSY:
         with nogil:
             status = read_once(engine, key, key_size, hash_value, snapshot, True, out)
@@ -527,6 +545,36 @@ cdef class _Rows:
         return 0
 
 
+cdef inline int append_row_key(_RowKeys keys, Scan scan, const Row *entry, bytes prefix, KeyCodec index) except -1:
+    """Appends the whole key of the row that an entry leads to."""
+    cdef const char *p = scan.buffer + entry.value_offset
+    cdef const char *end = p + entry.value_size
+    cdef uint32_t i
+    if entry.value_size == 0:                               # the row key follows the indexed values
+        p = scan.buffer + entry.key_offset
+        end = p + entry.key_size
+        p += min(<size_t> (PyBytes_GET_SIZE(prefix) - PREFIX_BYTES), <size_t> entry.key_size)
+        for i in range(index.count):
+            keys.scratch.size = 0
+            checked(key_read(&index.column_array[i], &p, end, &keys.scratch, &keys.spare))
+    checked(buffer_append(&keys.bytes, PyBytes_AS_STRING(prefix), PyBytes_GET_SIZE(prefix)))
+    return checked(buffer_append(&keys.bytes, p, end - p))
+
+
+cdef int fetch_rows(_RowKeys keys, Scan scan, bytes prefix, KeyCodec index) except -1:
+    """Asks the groups at once for the rows of all entries that the scan has gathered."""
+    cdef size_t start = keys.bytes.size
+    cdef list wanted = []
+    cdef uint32_t i
+    for i in range(scan.row_count):
+        append_row_key(keys, scan, &scan.rows[i], prefix, index)
+        wanted.append(keys.bytes.data[start:keys.bytes.size])
+        keys.bytes.size = start
+    scan.row_goal = ROUTED_ROWS
+    routing_of(scan.engine).prefetch(wanted, scan.cursor.dead.snapshot)
+    return 0
+
+
 cdef class _RowKeys:
     """Whole keys of rows, taken from entries of an index, a group at a time."""
 
@@ -542,23 +590,13 @@ cdef class _RowKeys:
 
     cdef uint32_t gather(self, _Rows rows, bytes prefix, KeyCodec index) except? 0:
         """Collects the keys of the next rows, and returns how many; 0 at the end."""
+        cdef Scan scan = rows.scan
         cdef Row *row
-        cdef const char *p
-        cdef const char *end
-        cdef uint32_t i
         self.bytes.size = self.ends[0] = self.count = 0
         while self.count < GROUP_ROWS and (row := rows.next()) != NULL:
-            p = rows.scan.buffer + row.value_offset
-            end = p + row.value_size
-            if row.value_size == 0:                         # the row key follows the indexed values
-                p = rows.scan.buffer + row.key_offset
-                end = p + row.key_size
-                p += min(<size_t> (PyBytes_GET_SIZE(prefix) - PREFIX_BYTES), <size_t> row.key_size)
-                for i in range(index.count):
-                    self.scratch.size = 0
-                    checked(key_read(&index.column_array[i], &p, end, &self.scratch, &self.spare))
-            checked(buffer_append(&self.bytes, PyBytes_AS_STRING(prefix), PyBytes_GET_SIZE(prefix)))
-            checked(buffer_append(&self.bytes, p, end - p))
+            if scan.row_next == 1 and scan.pages is not None:
+                fetch_rows(self, scan, prefix, index)
+            append_row_key(self, scan, row, prefix, index)
             self.count += 1
             self.ends[self.count] = self.bytes.size
         return self.count

@@ -19,6 +19,10 @@ cdef struct Claims:                  # of one transaction
     ReadSet *referenced
     ReadSet *shared
     bint locks_reads                 # `shared` has all its reads, and `referenced` is empty
+    # Of a transaction in several groups, which may be decided elsewhere at any moment (core/_ext/spread/):
+    bint is_committing               # nobody who has read what it writes may commit now
+    bint is_optimistic               # it was prepared without waiting for the claims on what it has read
+    uint64_t prepared_ts             # readers from here on wait for its writes; 0: none do
     Claims *next
     bint is_listed                   # they are in the engine's list
 
@@ -31,5 +35,10 @@ cdef int claims_add(const Claims *first, Claims *claims, const ReadSet *reads, c
 # CONFLICT if an operation violates the claims of a transaction other than `own` in the list at `first`. The error
 # detail's offset is then that transaction's number.
 cdef int claims_check(const Claims *first, const Claims *own, const char *payload, size_t size) noexcept nogil
+# The same for reads, against the writes of those that are committing.
+cdef int claims_check_reads(const Claims *first, const Claims *own, const ReadSet *reads) noexcept nogil
+# Whether one transaction has an exclusive claim on a key (`stop` NULL), or on something in [key, stop).
+cdef bint claims_cover(const Claims *claims, const char *key, size_t key_size, const char *stop,
+                       size_t stop_size) noexcept nogil
 # The number of the transaction, other than `own`, that holds a key; 0: none.
 cdef uint64_t claims_holder(const Claims *first, const Claims *own, const char *key, size_t key_size) noexcept nogil

@@ -204,6 +204,39 @@ cdef int claims_check(const Claims *first, const Claims *own, const char *payloa
     return 0
 
 
+cdef bint claims_cover(const Claims *claims, const char *key, size_t key_size, const char *stop,
+                       size_t stop_size) noexcept nogil:
+    if stop != NULL:
+        return compare_keys(key, key_size, stop, stop_size) < 0 and _is_range_claimed(
+            claims.exclusive, key, key_size, stop, stop_size)
+    return (read_set_has_key(claims.exclusive, key, key_size, key_hash(key, key_size))
+            or read_set_has_range(claims.exclusive, key, key_size))
+
+
+cdef int claims_check_reads(const Claims *first, const Claims *own, const ReadSet *reads) noexcept nogil:
+    cdef const Claims *claims = first
+    cdef const char *key
+    cdef const char *stop
+    cdef size_t key_size, stop_size, i
+    cdef uint64_t hash_value
+    cdef uint32_t slot
+    cdef bint is_claimed = False
+    while claims != NULL:
+        if claims.is_committing and claims != own:
+            for i in range(read_set_key_count(reads)):
+                read_set_key(reads, i, &key, &key_size, &hash_value, &slot)
+                is_claimed = (is_claimed or read_set_has_key(claims.exclusive, key, key_size, hash_value)
+                              or read_set_has_range(claims.exclusive, key, key_size))
+            for i in range(read_set_range_count(reads)):
+                read_set_range(reads, i, &key, &key_size, &stop, &stop_size)
+                is_claimed = is_claimed or claims_cover(claims, key, key_size, stop, stop_size)
+            if is_claimed:
+                return fail(CONFLICT, "another transaction is committing a change of what this one read; "
+                            "run it again", NULL, claims.number)
+        claims = claims.next
+    return 0
+
+
 cdef uint64_t claims_holder(const Claims *first, const Claims *own, const char *key, size_t key_size) noexcept nogil:
     cdef const Claims *claims = first
     cdef uint64_t hash_value = key_hash(key, key_size)

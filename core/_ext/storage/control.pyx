@@ -10,14 +10,15 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, malloc
 
 from .compaction cimport ValueLogHandle
-from .engine cimport TIMESTAMP_STEP, WORK_COMPACT, WORK_FLUSH, WORK_LOG, WORK_STOP, Engine
+from .engine cimport WORK_COMPACT, WORK_FLUSH, WORK_LOG, WORK_STOP, Engine
 from .gaps cimport gaps_clear
 from .guard cimport guard_poll, guard_synchronize
 from .log cimport (log_bytes, log_current_segment, log_durable_lsn, log_end_lsn, log_prepare, log_release,
                    log_wait_durable)
 from .memtable cimport Memtable, MemtableHandle, memtable_retain
-from .platform cimport (add_u32, add_u64, commit_clock, condition_broadcast, condition_wait_ms, full_fence, load_u32,
+from .platform cimport (add_u32, add_u64, condition_broadcast, condition_wait_ms, full_fence, load_u32,
                         load_u64, monotonic_ns, mutex_lock, mutex_unlock, store_u32, store_u64, sub_u32)
+from .spread cimport Spread, next_stamp
 from .status cimport INVALID, NO_OFFSET, READ_ONLY, fail, raise_status
 from .table cimport Table, TableCacheHandle, TableHandle, table_retain
 from .values cimport value_log_newest, value_log_remove, value_log_roll, value_log_sync
@@ -309,7 +310,7 @@ cdef class EngineControl:
         cdef uint64_t ts
         with nogil:
             mutex_lock(&engine.commit_mutex)
-            ts = max(engine.last_ts + TIMESTAMP_STEP, commit_clock())
+            ts = next_stamp(<Spread *> engine.spread, engine.last_ts)
             engine.last_ts = ts
             mutex_unlock(&engine.commit_mutex)
         return ts

@@ -22,6 +22,7 @@ from .read_set cimport ReadSet
 from .runs cimport RunFolder
 from .status cimport ErrorDetail
 from .table cimport TableCache
+from .validation cimport Validation
 from .values cimport ValueLog
 from .view cimport View
 from .watermarks cimport Watermarks
@@ -40,14 +41,6 @@ cdef enum WorkFlag:                  # why the background threads are woken
 cdef enum:
     # Commit timestamps are even; a transaction reads at (snapshot + 1), where only its own writes are.
     TIMESTAMP_STEP = 2
-
-# What a commit must check under the commit lock.
-cdef struct Validation:
-    uint64_t since                   # the transaction's snapshot
-    ReadSet *reads                   # serializable: what it read. NULL: nothing to check
-    bint written_keys                # snapshot isolation: the keys it writes
-    Claims *own                      # "read committed": the transaction's own claims, or NULL
-    uint64_t term                    # Quorum.term when the transaction began; 0 without a quorum
 
 cdef class Engine:
     # constant after construction
@@ -72,6 +65,14 @@ cdef class Engine:
     cdef public object installer
     cdef const uint32_t *fork_counter            # differs from fork_stamp in a child process
     cdef uint32_t fork_stamp
+    cdef uint64_t batch_bytes_max                # of one commit in one partition's memtable
+    cdef uint32_t used_partition_count           # a group uses only some of its partitions
+    cdef int work_fd                             # an eventfd that wake() signals, for shared threads; -1: none
+    # spread tables
+    cdef void *spread                            # a Spread (spread.pxd), which few modules need to know; never NULL
+    cdef readonly object routing                 # core/storage/spread/routing.py; None: all work is done here
+    cdef bint has_router                         # the same, for code without the GIL
+    cdef readonly bint has_rules                 # some rows may be elsewhere
     # atomic
     cdef View *view
     cdef uint64_t visible_ts                     # newest timestamp a reader may use
@@ -117,6 +118,10 @@ cdef class Engine:
     cdef int _validate(self, Validation *validation, const char *payload, size_t size, bint may_block) noexcept nogil
     cdef int _apply(self, const char *payload, size_t size, uint64_t ts) noexcept nogil
     cdef bint _is_flushed(self, uint32_t partition, uint64_t ts) noexcept nogil
+    # The two halves of a commit, before and after its validation. The first may release the commit lock to wait.
+    cdef int _ready_locked(self, const char *payload, size_t size, Validation *validation,
+                           bint may_wait) noexcept nogil
+    cdef int _append_locked(self, const char *payload, size_t size, uint64_t ts, uint64_t *end_lsn) noexcept nogil
     cdef int _commit_locked(self, const char *payload, size_t size, Validation *validation, bint may_wait,
                             uint64_t *commit_ts, uint64_t *end_lsn) noexcept nogil
     # while replaying the log: per partition, the timestamp of the last record that is already in tables
@@ -162,7 +167,7 @@ cdef class Engine:
     cdef void release(self, Claims *claims) noexcept nogil
     # Sleeps as long as back-pressure demands for earlier writes; called without locks and without the GIL.
     cdef void pay_delay(self) noexcept nogil
-    # Registers a snapshot at `at_ts`, or at the newest timestamp when at_ts is 0.
+    # Registers a snapshot at `at_ts`, or at the newest timestamp when at_ts is 0. It may wait for the router.
     cdef int open_snapshot(self, uint64_t at_ts, uint64_t *ts) noexcept nogil
     cdef void close_snapshot(self, uint64_t ts) noexcept nogil
     # Whether compactions may have removed writes after `ts`, or their timestamps, because no snapshot protects them.

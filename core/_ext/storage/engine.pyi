@@ -3,6 +3,7 @@ from collections.abc import Callable
 from typing import Any, Final, Self
 
 from phantomdb.core._ext.storage.files import FileSystem
+from phantomdb.core.storage.spread.routing import Routing
 
 DURABILITIES: Final[dict[str, int]]
 """The number that Engine takes for each value of the option `durability`."""
@@ -25,6 +26,12 @@ class Engine:
     @property
     def ingests(self) -> list[tuple[int, bytes, bytes]]:
         """(timestamp, first key, last key) of each batch that bypassed the log, oldest first; feeds need them."""
+    @property
+    def routing(self) -> Routing | None:
+        """What leads its reads and commits to other nodes; None: all work is done here."""
+    @property
+    def has_rules(self) -> bool:
+        """Whether some rows may lie in groups."""
     def holder(self, key: bytes, other_than: int = 0) -> int:
         """The number of an open transaction at "read committed" that holds an internal key; 0: none does."""
 

@@ -12,33 +12,35 @@ outside the lock, and share one sync.
 """
 cimport cython
 from libc.stdint cimport uint32_t, uint64_t
-from libc.stdlib cimport free, malloc, realloc
+from libc.stdlib cimport calloc, free, malloc, realloc
 from libc.string cimport memcpy
 
 from .batch cimport Operation, operation_get
 from .block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
 from .cache cimport cache_free, cache_new, cache_set_budget
-from .claims cimport Claims, claims_add, claims_check, claims_free, claims_holder
+from .claims cimport Claims, claims_add, claims_free, claims_holder
 from .files cimport FileSystem
-from .gaps cimport DeadKeys, gaps_add, gaps_cut, gaps_find, gaps_free, gaps_new
+from .gaps cimport DeadKeys, gaps_add, gaps_cut, gaps_free, gaps_new
 from .guard cimport guard_defer, guard_enter, guard_exit, guard_free, guard_new, guard_synchronize
 from .hashing cimport key_hash
+from .late cimport LATE_SLOT, late_add_room, late_note, late_timestamp
 from .limits cimport MAX_MEMTABLES, MAX_PARTITIONS, TIMESTAMP_LOGICAL_BITS
 from .log cimport log_append, log_close, log_current_segment, log_wait_durable
 from .memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_add_tombstone, memtable_defer_order,
                         memtable_entry_bytes, memtable_insert, memtable_new, memtable_prefetch, memtable_release)
-from .owned_bytes cimport OwnedBytes
-from .platform cimport (add_u32, add_u64, coarse_unix_ms, commit_clock, condition_broadcast, condition_destroy,
+from .platform cimport (add_u32, add_u64, coarse_unix_ms, condition_broadcast, condition_destroy,
                         condition_init, condition_wait_ms, full_fence, load_u32, load_u64, monotonic_ns,
                         mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock, sleep_us, store_ptr,
                         store_u32, store_u64, sub_u32, watch_forks)
 from .quorum cimport quorum_free, quorum_wait
-from .read_set cimport read_set_key, read_set_key_count, read_set_range, read_set_range_count
+from .spread cimport NEEDS_TICK, RAISED, RULES_PREFIX, Spread, next_stamp, note_rule
 from .status cimport (BUSY, CLOSED, CONFLICT, FAILED, FORKED, INVALID, NO_MEMORY, NO_OFFSET, NOT_LEADER, READ_ONLY,
                       SNAPSHOT_TOO_OLD, TOO_LARGE, error_detail, fail, raise_status)
+from .status import keep_raised
 from .table cimport table_cache_free, table_cache_new
+from .validation cimport validate
 from .values cimport ValuePointer, value_log_close, value_log_new
-from .view cimport Partition, View, view_changed_key, view_changed_range, view_new, view_release, view_with_memtable
+from .view cimport Partition, View, view_changed_range, view_new, view_release, view_with_memtable
 
 cdef extern from *:
     "static const uint32_t *phantomdb_fork_counter(void) { return &phantomdb_fork_generation; }"
@@ -62,6 +64,15 @@ cdef uint64_t _next_number(void *context) noexcept nogil:
     return add_u64(<uint64_t *> context, 1)
 
 
+cdef int _ask_time(Engine engine, uint64_t *now) noexcept with gil:
+    try:
+        now[0] = <uint64_t> engine.routing.now() & ~<uint64_t> 1
+    except BaseException as error:
+        keep_raised(error)
+        return RAISED
+    return 0
+
+
 @cython.no_gc_clear                  # __dealloc__ needs the file system, even in a garbage cycle
 cdef class Engine:
     def __cinit__(self, FileSystem file_system not None, str directory not None, *, uint32_t partitions,
@@ -74,7 +85,8 @@ cdef class Engine:
         self.file_system, self.directory = file_system, directory
         self.partition_count, self.memtable_bytes, self.cache_bytes = partitions, memtable_bytes, cache_bytes
         self.log_segment_bytes, self.durability, self.value_threshold = log_segment_bytes, durability, value_threshold
-        self.value_file_bytes = value_file_bytes
+        self.value_file_bytes, self.batch_bytes_max = value_file_bytes, memtable_bytes * 5 // 2    # 5/8 of all
+        self.used_partition_count, self.work_fd = partitions, -1
         self.fork_counter = phantomdb_fork_counter()
         self.fork_stamp = self.fork_counter[0]
         self.next_file_number = next_file_number
@@ -94,8 +106,8 @@ cdef class Engine:
             self.cache = cache_new(cache_bytes, self.guard, block_bytes)
         if self.cache != NULL:
             self.tables = table_cache_new(self.cache, self.guard, &file_system.handle, max_open_tables)
-        self.gaps = gaps_new()
-        if self.tables == NULL or self.gaps == NULL:
+        self.gaps, self.spread = gaps_new(), calloc(1, sizeof(Spread))
+        if self.tables == NULL or self.gaps == NULL or self.spread == NULL:
             raise MemoryError()
         self.values = value_log_new(&file_system.handle, path, value_file_bytes, _next_number,
                                     &self.next_file_number)
@@ -124,6 +136,7 @@ cdef class Engine:
         if self.cache != NULL:
             cache_free(self.cache)
         gaps_free(self.gaps)
+        free(self.spread)
         free(self.snapshots)
         free(self.replayed_values)
         mutex_destroy(&self.commit_mutex)
@@ -256,11 +269,13 @@ cdef class Engine:
             if operation.kind != KIND_RANGE_DELETE:
                 needed[self.partition_of(operation.slot)] += memtable_entry_bytes(operation.key_size,
                                                                                  operation.value_size)
+            else:
+                late_add_room(&operation, needed, self.partition_count)
         if self.quorum != NULL and entry_bytes > ENTRY_BYTES_MAX:
             return fail(TOO_LARGE, "a commit in a cluster has at most 256 MiB, large values included; commit in "
                         "smaller parts", NULL, <uint64_t> NO_OFFSET)
         for i in range(self.partition_count):
-            if self.log != NULL and needed[i] > self.memtable_bytes * 5 // 2:     # 5/8 of all memtables
+            if self.log != NULL and needed[i] > self.batch_bytes_max:
                 return fail(TOO_LARGE, "the transaction does not fit the memtables; commit in smaller parts or open "
                             "with a larger memtable_bytes", NULL, <uint64_t> NO_OFFSET)
         for i in range(self.partition_count):
@@ -272,52 +287,7 @@ cdef class Engine:
 
     cdef int _validate(self, Validation *validation, const char *payload, size_t size, bint may_block) noexcept nogil:
         """Commit lock held, inside the guard: has anything this transaction relied on changed since its snapshot?"""
-        cdef const char *p = payload
-        cdef const char *end = payload + size
-        cdef const char *key
-        cdef const char *stop
-        cdef size_t key_size, stop_size, i
-        cdef uint64_t hash_value
-        cdef uint32_t slot
-        cdef Operation operation
-        cdef OwnedBytes edge
-        cdef int changed = 0
-        edge.data, edge.capacity = NULL, 0
-        if self.claims != NULL:
-            changed = claims_check(self.claims, validation.own, payload, size)
-            if changed < 0:
-                return changed
-        if validation.reads != NULL:
-            for i in range(read_set_key_count(validation.reads)):
-                read_set_key(validation.reads, i, &key, &key_size, &hash_value, &slot)
-                changed = view_changed_key(self.view, self.partition_of(slot), key, key_size, hash_value,
-                                           validation.since, may_block)
-                if changed != 0:
-                    break
-            if changed == 0:
-                for i in range(read_set_range_count(validation.reads)):
-                    read_set_range(validation.reads, i, &key, &key_size, &stop, &stop_size)
-                    if gaps_find(self.gaps, key, key_size, validation.since, False, &edge):      # skip an empty range
-                        key, key_size = edge.data, edge.size
-                    changed = view_changed_range(self.view, key, key_size, stop, stop_size, validation.since)
-                    if changed != 0:
-                        break
-            free(edge.data)
-        if changed == 0 and validation.written_keys:
-            while p != end:
-                p = operation_get(p, end, &operation)
-                if operation.kind == KIND_RANGE_DELETE:
-                    changed = view_changed_range(self.view, operation.key, operation.key_size, operation.value,
-                                                 operation.value_size, validation.since)
-                else:
-                    changed = view_changed_key(self.view, self.partition_of(operation.slot), operation.key,
-                                               operation.key_size, key_hash(operation.key, operation.key_size),
-                                               validation.since, may_block)
-                if changed != 0:
-                    break
-        if changed == 1:
-            return fail(CONFLICT, NULL, NULL, <uint64_t> NO_OFFSET)
-        return changed
+        return validate(self.view, self.gaps, self.claims, self.spread, validation, payload, size, may_block)
 
     cdef bint _is_flushed(self, uint32_t partition, uint64_t ts) noexcept nogil:
         """Whether a replayed write is already in tables, or was dropped from them since."""
@@ -330,6 +300,8 @@ cdef class Engine:
         cdef Operation operations[AHEAD]
         cdef uint64_t hashes[AHEAD]
         cdef Operation *operation
+        cdef Operation late
+        cdef uint64_t version_ts = ts
         cdef Memtable *active
         cdef size_t read_count = 0, done_count = 0, at
         cdef uint32_t i
@@ -342,22 +314,34 @@ cdef class Engine:
                 memtable_prefetch(self.view.partitions[self.partition_of(i)].memtables[0], hashes[at])
             operation, at, done_count = &operations[done_count % AHEAD], done_count % AHEAD, done_count + 1
             if operation.kind == KIND_RANGE_DELETE:
+                if operation.slot == LATE_SLOT:
+                    late, version_ts = operation[0], late_timestamp(operation.value, operation.value_size) or ts
+                    continue
                 for i in range(self.partition_count):
                     if self._is_flushed(i, ts):
                         continue
-                    status = memtable_add_tombstone(self.view.partitions[i].memtables[0], operation.key,
-                                                    operation.key_size, operation.value, operation.value_size, ts)
+                    active = self.view.partitions[i].memtables[0]
+                    status = late_note(active, i, &late, ts) if version_ts != ts else 0
+                    if status == 0:
+                        status = memtable_add_tombstone(active, operation.key, operation.key_size, operation.value,
+                                                        operation.value_size, version_ts)
                     if status < 0:
                         return status
                 continue
-            if self._is_flushed(self.partition_of(operation.slot), ts):
+            i = self.partition_of(operation.slot)
+            if self._is_flushed(i, ts):
                 continue
-            active = self.view.partitions[self.partition_of(operation.slot)].memtables[0]
+            active = self.view.partitions[i].memtables[0]
+            if version_ts != ts and (status := late_note(active, i, &late, ts)) < 0:
+                return status
+            if operation.key[0] == <char> RULES_PREFIX:
+                note_rule(<Spread *> self.spread, operation.key, operation.key_size, ts)
+                self.has_rules = True
             if operation.kind == KIND_POINTER:
                 active.first_value_file = min(active.first_value_file,
                                               (<const ValuePointer *> operation.value).file_number)
                 active.value_bytes += (<const ValuePointer *> operation.value).value_size
-            status = memtable_insert(active, operation.key, operation.key_size, hashes[at], ts, operation.kind,
+            status = memtable_insert(active, operation.key, operation.key_size, hashes[at], version_ts, operation.kind,
                                      operation.value, operation.value_size)
             if status < 0:
                 return status
@@ -365,10 +349,8 @@ cdef class Engine:
                 gaps_cut(self.gaps, operation.key, operation.key_size)
         return 0
 
-    cdef int _commit_locked(self, const char *payload, size_t size, Validation *validation, bint may_wait,
-                            uint64_t *commit_ts, uint64_t *end_lsn) noexcept nogil:
-        cdef uint64_t ts, now
-        cdef uint32_t token
+    cdef int _ready_locked(self, const char *payload, size_t size, Validation *validation,
+                           bint may_wait) noexcept nogil:
         cdef int status
         while True:
             status = self.check_usable()
@@ -385,21 +367,31 @@ cdef class Engine:
                 status = BUSY
             if status == 0:
                 status = self._room_for_batch(payload, size, may_wait)
-            if status == 0:
-                break
             if status != BUSY or not may_wait:
                 return status
-        now = commit_clock()
-        ts = self.last_ts + TIMESTAMP_STEP
-        if now > ts:
-            ts = now
+
+    cdef int _commit_locked(self, const char *payload, size_t size, Validation *validation, bint may_wait,
+                            uint64_t *commit_ts, uint64_t *end_lsn) noexcept nogil:
+        cdef uint32_t token
+        cdef int status = self._ready_locked(payload, size, validation, may_wait)
+        if status < 0:
+            return status
+        cdef uint64_t ts = next_stamp(<Spread *> self.spread, self.last_ts)
+        if ts == 0:
+            return NEEDS_TICK
         if validation != NULL and validation.own == NULL:   # claims leave nothing to validate
             token = guard_enter(self.guard)                 # the commit lock protects the view, but not its blocks
             status = self._validate(validation, payload, size, may_wait)
             guard_exit(self.guard, token)
             if status < 0:
                 return status
-        status = log_append(self.log, payload, size, ts, end_lsn)
+        status = self._append_locked(payload, size, ts, end_lsn)
+        if status == 0:
+            commit_ts[0] = ts
+        return status
+
+    cdef int _append_locked(self, const char *payload, size_t size, uint64_t ts, uint64_t *end_lsn) noexcept nogil:
+        cdef int status = log_append(self.log, payload, size, ts, end_lsn)
         if status < 0:
             return status
         if self.log.current.number != self.log_segment:
@@ -411,7 +403,6 @@ cdef class Engine:
             # The log has a commit that the memtables lack; only reopening makes them agree again.
             store_u32(&self.failed, 1)
             return status
-        commit_ts[0] = ts
         if self.durability != DURABILITY_COMMIT:
             store_u64(&self.visible_ts, ts)
             if load_u32(&self.watchers):
@@ -517,6 +508,8 @@ cdef class Engine:
         cdef size_t size = len(key)
         cdef const Claims *own
         cdef uint64_t number
+        if self.has_router and (found := self.routing.holder(key, other_than)) is not None:
+            return found
         if self.claims == NULL:
             return 0
         with nogil:
@@ -567,11 +560,18 @@ cdef class Engine:
 
     cdef int open_snapshot(self, uint64_t at_ts, uint64_t *ts) noexcept nogil:
         cdef uint64_t *grown
-        cdef uint64_t newest
+        cdef Spread *spread = <Spread *> self.spread
+        cdef uint64_t newest = 0
         cdef size_t i
         cdef int status = 0
+        if self.has_router and (self.has_rules or (self.quorum != NULL and not self.quorum.leads)) and (
+                at_ts == 0 or at_ts > max(load_u64(&self.visible_ts), load_u64(&spread.known_ts))):
+            if _ask_time(self, &newest) < 0:
+                return RAISED
         mutex_lock(&self.snapshot_mutex)
-        newest = load_u64(&self.visible_ts)
+        if newest > spread.known_ts:
+            store_u64(&spread.known_ts, newest)
+        newest = max(load_u64(&self.visible_ts), spread.known_ts)
         if at_ts == 0 or at_ts >= newest:                   # after a power cut a replica's floor may be above it
             at_ts = newest
         elif at_ts < self.gc_floor_ts:
@@ -634,6 +634,7 @@ cdef class Engine:
             horizon = load_u64(&self.visible_ts)
             if retention_ms and keep_ms << TIMESTAMP_LOGICAL_BITS < horizon:    # 0: commits of this millisecond too
                 horizon = max(keep_ms << TIMESTAMP_LOGICAL_BITS, old_ts)
+            horizon = min(horizon, (<Spread *> self.spread).kept_ts or horizon)
             if copy != NULL:
                 if count:
                     memcpy(copy, self.snapshots, count * sizeof(uint64_t))

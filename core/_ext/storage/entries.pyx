@@ -3,8 +3,8 @@
     entry := index u64 | size u64 | operations (batch.pxd)
 
 Entries are log records, except for two things that only the writing node understands. A large value is sent itself, not
-as a pointer into a value file; and the receiver recomputes the slots, since a database with one partition has none. A
-received entry is checked completely before any of it is written.
+as a pointer into a value file; and the receiver computes the slots that are 0, as a database with one partition may
+leave them. A received entry is checked completely before any of it is written.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -133,7 +133,7 @@ cdef int entry_localise(Engine engine, uint64_t index, const char *payload, size
     out.size += ENTRY_HEADER_BYTES
     while p != end and status == 0:
         p = operation_get(p, end, &operation)
-        if engine.partition_count > 1 and operation.kind != KIND_RANGE_DELETE:
+        if engine.partition_count > 1 and operation.slot == 0 and operation.kind != KIND_RANGE_DELETE:
             operation.slot = slot_of_hash(key_hash(operation.key + PREFIX_BYTES, operation.key_size - PREFIX_BYTES))
         if operation.kind == KIND_PUT and operation.value_size > engine.value_threshold:
             status = value_log_append(engine.values, operation.key, operation.key_size, operation.value,

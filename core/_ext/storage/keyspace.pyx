@@ -19,7 +19,9 @@ from .hashing cimport key_hash, slot_of_hash
 from .keys cimport (Input, Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, input_close, input_open, key_build,
                     key_free)
 from .platform cimport load_ptr, load_u64
+from .routed cimport routes_commit, routes_key, routes_range, routing_of
 from .scan cimport Scan, open_scan
+from .spread cimport PLACED_PREFIX, TABLES_PREFIX
 from .status cimport BUSY, CORRUPTION, NO_OFFSET, SNAPSHOT_CLOSED, TOO_LARGE, fail, raise_status
 from .values cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read, value_log_sync
 from .view cimport View, view_changed_range, view_get, view_prefetch
@@ -103,6 +105,11 @@ cdef int payload_add(Engine engine, Payload *payload, uint8_t prefix, object key
 cdef uint64_t commit_payload(Engine engine, const char *data, size_t size) except 0:
     cdef uint64_t commit_ts = 0, end_lsn = 0
     cdef int status = BUSY
+    if (engine.has_router or engine.has_rules) and routes_commit(
+            engine, load_u64(&engine.quorum.term) if engine.quorum != NULL else 0, NULL, data, size):
+        commit_ts = routing_of(engine).commit_blindly(data[:size])
+        if commit_ts:
+            return commit_ts
     if size <= GIL_COMMIT_BYTES:
         status = engine.commit(data, size, NULL, False, &commit_ts, &end_lsn)
     if status == BUSY:
@@ -176,6 +183,15 @@ cdef object read_key(Engine engine, uint8_t prefix, object key, uint64_t snapsho
     cdef int status
     cdef object value = None
     key_build(&internal_key, prefix, key)
+    if routes_key(engine, internal_key.data, internal_key.size):
+        try:
+            value = routing_of(engine).read(internal_key.data[:internal_key.size], snapshot)
+        finally:
+            key_free(&internal_key)
+        if value is not False:                              # False: it lies here
+            return value
+        value = None
+        key_build(&internal_key, prefix, key)
     hash_value = key_hash(internal_key.data, internal_key.size)
     if engine.partition_count > 1:
         partition = engine.partition_of(slot_for(engine, internal_key.data, internal_key.size))
@@ -263,6 +279,9 @@ cdef class Reader:
         try:
             bound_build(&low, self.prefix, start, False)
             bound_build(&high, self.prefix, stop, True)
+            if routes_range(self.engine, low.data, low.size, high.data, high.size) and routing_of(
+                    self.engine).changed_since(timestamp, low.data[:low.size], high.data[:high.size]):
+                return True
             with nogil:
                 token = guard_enter(self.engine.guard)
                 status = self.engine.check_usable()
@@ -321,6 +340,9 @@ cdef list read_keys(Engine engine, uint8_t prefix, list keys, uint64_t snapshot)
     if status < 0:
         raise_status(status)
     try:
+        if engine.has_rules and (prefix == TABLES_PREFIX or prefix == PLACED_PREFIX):
+            routing_of(engine).prefetch([bytes((prefix,)) + key for key in keys], pinned)
+            return [read_key(engine, prefix, key, pinned) for key in keys]
         while position < total:
             count = 0
             while count < PREFETCH_KEYS and position < total:
@@ -394,7 +416,7 @@ cdef class KeySpace(Reader):
             for key, value in rest:
                 payload_add(self.engine, &payload, self.prefix, key, value)
                 entries += ENTRY_BYTES
-                if payload.size + entries > max_bytes and self.engine.quorum == NULL:
+                if payload.size + entries > max_bytes and (self.engine.quorum == NULL or self.engine.has_router):
                     from phantomdb.core._ext.rows.writes import write_all        # a higher layer
                     return write_all(self.engine, self.prefix, payload.data[:payload.size], rest)
             if payload.size:

@@ -2,7 +2,7 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from .cursor cimport Cursor
+from .cursor cimport Cursor, RangeTombstone
 from .write_set cimport WriteSet
 
 # A cursor over the transaction's current writes, all with timestamp `ts`. A key whose last write deleted it, by key or
@@ -10,3 +10,5 @@ from .write_set cimport WriteSet
 # outlives later writes, a rollback and the write set.
 cdef int own_rows_cursor(WriteSet *writes, const char *start, size_t start_size, const char *stop, size_t stop_size,
                          uint64_t ts, Cursor **out) noexcept nogil
+# An array of these range deletes, all stamped `ts`, followed by their keys.
+cdef bytes copy_tombstones(const RangeTombstone *tombstones, size_t count, uint64_t ts)

@@ -10,6 +10,7 @@ As in PostgreSQL, a scan sees the state at its start, even if the program writes
 since an index only grows: the scan skips later writes and those that had been rolled back. So finding the first row
 costs the same however much the transaction has written.
 """
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
@@ -144,3 +145,25 @@ cdef int own_rows_cursor(WriteSet *writes, const char *start, size_t start_size,
     self.cursor.free = _free
     out[0] = &self.cursor
     return 0
+
+
+cdef bytes copy_tombstones(const RangeTombstone *tombstones, size_t count, uint64_t ts):
+    cdef bytes memory
+    cdef size_t needed = count * sizeof(RangeTombstone), i
+    cdef RangeTombstone *copies
+    cdef char *p
+    for i in range(count):
+        needed += tombstones[i].start_size + tombstones[i].stop_size
+    memory = PyBytes_FromStringAndSize(NULL, needed)
+    copies = <RangeTombstone *> PyBytes_AS_STRING(memory)
+    p = <char *> (copies + count)
+    for i in range(count):
+        copies[i] = tombstones[i]
+        copies[i].ts = ts
+        copies[i].start = p
+        memcpy(p, tombstones[i].start, tombstones[i].start_size)
+        p += tombstones[i].start_size
+        copies[i].stop = p
+        memcpy(p, tombstones[i].stop, tombstones[i].stop_size)
+        p += tombstones[i].stop_size
+    return memory

@@ -11,6 +11,7 @@ from .batch cimport Operation, operation_get
 from .block cimport KIND_RANGE_DELETE
 from .engine cimport WORK_LOG, Engine
 from .entries cimport ENTRY_HEADER_BYTES
+from .late cimport late_add_room
 from .limits cimport MAX_MEMTABLES, MAX_PARTITIONS
 from .log cimport LOG_HEADER_BYTES, Log, log_append, log_current_segment, log_end_lsn, log_oldest_segment
 from .log_cut cimport log_cut
@@ -82,6 +83,8 @@ cdef int _make_room(Engine engine, const char *payload, size_t size) noexcept no
         if operation.kind != KIND_RANGE_DELETE:
             needed[engine.partition_of(operation.slot)] += memtable_entry_bytes(operation.key_size,
                                                                                 operation.value_size)
+        else:
+            late_add_room(&operation, needed, engine.partition_count)
     for i in range(engine.partition_count):
         partition = &engine.view.partitions[i]
         if status == 0 and partition.memtables[0].used + needed[i] > partition.memtables[0].capacity:

@@ -26,6 +26,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 
 from .cursor cimport RangeTombstone, compare_keys
+from .spread cimport LATE_PREFIX
 
 
 cdef void *_allocate(size_t size) except NULL:
@@ -129,6 +130,8 @@ cdef class Retention:
             self.deeper_at += 1
         self.bottommost = self.deeper_at == self.deeper_count or compare_keys(
             key, key_size, self.deeper[self.deeper_at].smallest, self.deeper[self.deeper_at].smallest_size) < 0
+        if key_size == 2 and key[0] == <char> LATE_PREFIX:   # its timestamp is a position in the log: late.pxd
+            self.bottommost = False
         while self.tombstone_at < self.tombstone_count:
             tombstone = &self.tombstones[self.tombstone_at]
             if compare_keys(tombstone.start, tombstone.start_size, key, key_size) > 0:

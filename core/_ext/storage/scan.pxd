@@ -32,6 +32,8 @@ cdef class Scan:
     cdef bint is_at_end              # no refill will bring more rows
     cdef WriteSet *own               # the transaction's writes; NULL if none is in the range
     cdef uint64_t own_sequence       # its last write when the scan began
+    cdef list pages                  # for each group that has rows of the range, what fetches them; else None
+    cdef uint32_t token              # of the guard, while the cursor moves
     cdef object owner                # snapshot or transaction that must stay open; None for a keyspace
     cdef int refill(self) except -1
     # Skips up to `count` rows without copying them, and returns how many. The cursor is then on the last of them.
@@ -44,6 +46,9 @@ cdef class Scan:
     cdef void release(self) noexcept
     cdef int gather(self) noexcept nogil
 
+# Starts a scan between two internal keys in a run of partitions, without asking other nodes.
+cdef Scan open_local_scan(Engine engine, bytes start, bytes stop, bint reverse, uint64_t snapshot, uint32_t first,
+                          uint32_t count, bint is_short)
 # Starts a scan of [start, stop) in the keyspace of `prefix` at `snapshot` (0: the newest). `extra` (NULL
 # or owned by the scan from here on) is an additional source, newer than all others.
 cdef Scan open_scan(Engine engine, uint8_t prefix, object start, object stop, bint reverse, object limit,

@@ -3,7 +3,8 @@
     view, pinned --> a cursor for each source --> merge --> read cursor --> buffer of rows --> (key, value)
 
 Rows are buffered in batches, which start small for the sake of short scans, and then grow. A scan's view and timestamp
-decide what it sees; both are taken when it begins.
+decide what it sees; both are taken when it begins. A range of a spread table has one more source for each group that
+may have rows of it.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_FromStringAndSize
@@ -23,6 +24,8 @@ from .keys cimport Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, key_free
 from .merge cimport merge_cursor
 from .platform cimport load_ptr, load_u64
 from .read_cursor cimport ReadCursor, read_cursor_add_watermark, read_cursor_free, read_cursor_new, read_cursor_next
+from .routed cimport pages_cursor, routes_range, routing_of
+from .spread cimport TREE_COUNT
 from .status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, fail, raise_status
 from .values cimport ValuePointer, value_log_read
 from .view cimport View, view_release, view_retain, view_source_limit, view_sources, view_tombstones
@@ -137,7 +140,7 @@ cdef class Scan:
             moved = read_cursor_next(self.cursor)
             if moved <= 0:
                 self.is_at_end = True
-                if moved == 0 and self.own == NULL:          # uncommitted writes may hide old rows
+                if moved == 0 and self.own == NULL and self.pages is None:   # uncommitted writes may hide old rows
                     read_cursor_add_watermark(self.cursor, &self.engine.watermarks)
                 return moved
             status = self.append_row()
@@ -148,7 +151,8 @@ cdef class Scan:
 
     cdef void set_own_writes(self, WriteSet *own) noexcept nogil:
         self.own, self.own_sequence = own, own.last_sequence
-        self.cursor.dead.gaps = own.gaps
+        if self.pages is None:
+            self.cursor.dead.gaps = own.gaps
 
     cdef void learn_gap(self) noexcept nogil:
         """Records the dead keys that the cursor has passed as a gap, which later scans can skip."""
@@ -164,7 +168,6 @@ cdef class Scan:
 
     cdef int gather(self) noexcept nogil:
         """Replaces the buffered rows by the next; returns their number or a status. The caller sets `is_filling`."""
-        cdef uint32_t token
         cdef int status
         cdef Row *grown
         cdef bint is_first = self.rows == NULL
@@ -174,11 +177,11 @@ cdef class Scan:
         if grown == NULL:
             return fail(NO_MEMORY, "scan", NULL, <uint64_t> NO_OFFSET)
         self.rows = grown
-        token = guard_enter(self.engine.guard)
+        self.token = guard_enter(self.engine.guard)
         status = self.fill()
-        if is_first and self.cursor.dead.is_new and status == 0:       # a long scan has other costs
+        if is_first and self.cursor.dead.is_new and status == 0 and self.pages is None:    # a long scan has other costs
             self.learn_gap()
-        guard_exit(self.engine.guard, token)
+        guard_exit(self.engine.guard, self.token)
         if self.row_goal < SCAN_MAX_ROWS:
             self.row_goal *= 2
         if status < 0:
@@ -206,7 +209,6 @@ cdef class Scan:
 
     cdef int64_t skip_rows(self, uint64_t count) except -1:
         cdef uint64_t skipped = 0
-        cdef uint32_t token
         cdef int moved = 1
         if self.is_filling or self.row_next != self.row_count:
             raise ValueError("rows cannot be skipped while the scan has buffered rows or is being read")
@@ -215,14 +217,14 @@ cdef class Scan:
         count = min(count, self.remaining)
         self.is_filling = True
         with nogil:
-            token = guard_enter(self.engine.guard)
+            self.token = guard_enter(self.engine.guard)
             moved = 0 if self.is_at_end else self.engine.check_usable()
             if moved == 0 and not self.is_at_end:
                 moved = 1
             while moved == 1 and skipped < count:
                 moved = read_cursor_next(self.cursor)
                 skipped += moved == 1
-            guard_exit(self.engine.guard, token)
+            guard_exit(self.engine.guard, self.token)
         self.is_filling = False
         self.remaining -= skipped
         if moved <= 0:
@@ -249,10 +251,12 @@ cdef int pin_view(Engine engine, Scan scan, uint64_t *snapshot) noexcept nogil:
     return status
 
 
-cdef int scan_sources(Scan scan, Cursor *extra, const RangeTombstone *extra_tombstones, size_t extra_tombstone_count,
-                      Key *start, Key *stop, bint reverse, uint64_t snapshot, bint is_short) noexcept nogil:
-    """Builds the cursor stack of a scan; takes ownership of `extra`, even on failure."""
-    cdef size_t limit = view_source_limit(scan.view) + 1
+cdef int scan_sources(Scan scan, View *view, Cursor *extra, const RangeTombstone *extra_tombstones,
+                      size_t extra_tombstone_count, Key *start, Key *stop, bint reverse, uint64_t snapshot,
+                      bint is_short) noexcept nogil:
+    """Builds the cursor stack of a scan over `view`, which is the scan's or some of its partitions. Takes ownership
+    of `extra`, even on failure."""
+    cdef size_t limit = view_source_limit(view) + 1
     cdef Cursor **sources = <Cursor **> malloc(limit * sizeof(Cursor *))
     cdef Cursor *merged
     cdef RangeTombstone *grown
@@ -260,7 +264,8 @@ cdef int scan_sources(Scan scan, Cursor *extra, const RangeTombstone *extra_tomb
     cdef int count = 0, extra_count = 0
     cdef uint64_t watermark_ts = watermarks_find(&scan.engine.watermarks, start.data, start.size, stop.data, stop.size,
                                                  snapshot)
-    if watermark_ts <= load_u64(&scan.engine.gc_floor_ts):   # read after the view: it covers the view's compactions
+    # The floor is read after the view, so it covers the view's compactions.
+    if watermark_ts <= load_u64(&scan.engine.gc_floor_ts) or scan.pages is not None:
         watermark_ts = 0
     if sources == NULL:
         if extra != NULL:
@@ -269,9 +274,9 @@ cdef int scan_sources(Scan scan, Cursor *extra, const RangeTombstone *extra_tomb
     if extra != NULL:
         sources[0] = extra
         extra_count = 1
-    count = view_sources(scan.view, start.data, start.size, stop.data, stop.size, watermark_ts, SCAN_CACHED_BLOCKS,
+    count = view_sources(view, start.data, start.size, stop.data, stop.size, watermark_ts, SCAN_CACHED_BLOCKS,
                          0 if is_short else SCAN_READAHEAD_BYTES, sources + extra_count)
-    if count >= 0 and view_tombstones(scan.view, &scan.tombstones, &tombstone_count) < 0:
+    if count >= 0 and view_tombstones(view, &scan.tombstones, &tombstone_count) < 0:
         count = NO_MEMORY
     if count >= 0 and extra_tombstone_count:
         grown = <RangeTombstone *> realloc(scan.tombstones,
@@ -301,11 +306,46 @@ cdef int scan_sources(Scan scan, Cursor *extra, const RangeTombstone *extra_tomb
     return 0
 
 
+cdef Cursor *with_pages(Scan scan, Cursor *extra, uint64_t ts) except NULL:
+    """One source of `extra`, which may be NULL, and the scan's pages. Takes ownership of `extra`, even on failure."""
+    cdef Cursor *sources[TREE_COUNT + 1]
+    cdef size_t count = extra != NULL
+    sources[0] = extra
+    for fetch in scan.pages[:TREE_COUNT]:
+        sources[count] = pages_cursor(scan.engine, &scan.token, <void *> fetch, ts)
+        count += 1
+    extra = merge_cursor(sources, count)
+    if extra == NULL:
+        raise MemoryError()
+    return extra
+
+
+cdef Scan open_local_scan(Engine engine, bytes start, bytes stop, bint reverse, uint64_t snapshot, uint32_t first,
+                          uint32_t count, bint is_short):
+    cdef Scan scan = Scan.__new__(Scan)
+    cdef Key low, high
+    cdef View some
+    cdef int status
+    low.data, low.size, high.data, high.size = start, len(start), stop, len(stop)
+    scan.engine, scan.remaining, scan.row_goal = engine, <uint64_t> -1, SCAN_MAX_ROWS
+    status = pin_view(engine, scan, &snapshot)
+    if status == 0:
+        some = scan.view[0]
+        some.partitions, some.partition_count = some.partitions + first, count
+        status = scan_sources(scan, &some, NULL, NULL, 0, &low, &high, reverse, snapshot, is_short)
+    if status < 0:
+        raise_status(status)
+    return scan
+
+
 cdef Scan open_scan(Engine engine, uint8_t prefix, object start, object stop, bint reverse, object limit,
                     uint64_t snapshot, Cursor *extra, const RangeTombstone *extra_tombstones,
                     size_t extra_tombstone_count):
     cdef Scan scan = Scan.__new__(Scan)
     cdef Key low, high
+    cdef View some
+    cdef Cursor *own
+    cdef bint is_in_root = True
     cdef int status
     low.data = low.storage
     high.data = high.storage
@@ -321,10 +361,19 @@ cdef Scan open_scan(Engine engine, uint8_t prefix, object start, object stop, bi
     try:
         bound_build(&low, prefix, start, False)
         bound_build(&high, prefix, stop, True)
+        if routes_range(engine, low.data, low.size, high.data, high.size):
+            snapshot, scan.pages, is_in_root = routing_of(engine).scan(low.data[:low.size], high.data[:high.size],
+                                                                       reverse, limit, snapshot)
+            if scan.pages is not None:
+                own, extra = extra, NULL
+                extra = with_pages(scan, own, snapshot & ~<uint64_t> 1)
         status = pin_view(engine, scan, &snapshot)
         if status == 0:
-            status = scan_sources(scan, extra, extra_tombstones, extra_tombstone_count, &low, &high, reverse, snapshot,
-                                  limit is not None and limit <= 1000)
+            some = scan.view[0]
+            if not is_in_root:
+                some.partition_count = some.tombstone_count = 0
+            status = scan_sources(scan, &some, extra, extra_tombstones, extra_tombstone_count, &low, &high, reverse,
+                                  snapshot, limit is not None and limit <= 1000)
             extra = NULL
     finally:
         if extra != NULL:

@@ -23,5 +23,8 @@ NOT_LEADER: Final[int]
 COMMIT_UNKNOWN: Final[int]
 READ_ONLY: Final[int]
 
+def keep_raised(error: BaseException) -> None:
+    """Keeps an exception that C code cannot carry, until this thread raises the status for it."""
+
 def register_exception(status: int, error_class: Callable[..., BaseException]) -> None:
     """Let `status` be raised as `error_class(message, path=, offset=, errno=)`."""

@@ -2,9 +2,13 @@
 
 core/errors.py owns the classes and registers them here, so that this lowest layer imports nothing.
 """
+from _thread import _local
+
 from libc.errno cimport EDQUOT, EEXIST, ENOENT, ENOSPC
 from libc.stdint cimport uint64_t
 from libc.string cimport strncpy
+
+from .spread cimport RAISED
 
 cdef extern from *:
     """
@@ -22,6 +26,7 @@ globals().update(
     READ_ONLY=READ_ONLY)
 
 cdef dict _exceptions = {}          # status -> exception class, filled by core/errors.py
+cdef object _raised = _local()      # `error`: what keep_raised() has kept
 
 
 cdef ErrorDetail *error_detail() noexcept nogil:
@@ -60,6 +65,8 @@ cdef int fail_errno(int errno_value, const char *message, const char *path) noex
 cdef int raise_status(int status) except -1:
     cdef ErrorDetail *detail = error_detail()
     cdef object error_class = _exceptions.get(status, RuntimeError)
+    if status == RAISED:
+        raise vars(_raised).pop("error", None) or RuntimeError("a failed scan was read again")
     if detail.status != status:         # no detail was recorded: use the class's default message
         raise error_class()
     message = (<bytes> detail.message).decode("utf-8", "replace")
@@ -68,6 +75,11 @@ cdef int raise_status(int status) except -1:
     errno_value = detail.errno_value or None
     detail.status = OK
     raise error_class(message, path=path, offset=offset, errno=errno_value)
+
+
+def keep_raised(error):
+    """Keeps an exception that C code cannot carry, until this thread raises the status RAISED."""
+    _raised.error = error
 
 
 def register_exception(int status, object error_class):

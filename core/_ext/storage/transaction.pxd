@@ -28,10 +28,12 @@ cdef class TransactionCore:
     cdef size_t settled_bytes        # their size in the payload
     cdef bint has_read               # the snapshot may not move any more
     cdef uint32_t value_turn         # from engine.begin_values(); 0: no writes yet
+    cdef public object routed        # where it has claims on other nodes; None: nowhere
     cdef int start(self, bint serializable, uint64_t as_of) except -1
     cdef bint start_again(self, bint serializable) except -1
     cdef bint commit_now(self) except -1
-    cdef bint install(self) except -1
+    cdef bint commit_by(self, object install) except -1
+    cdef bint is_routed(self) noexcept
     cdef int log_quickly(self, uint64_t *end_lsn) noexcept nogil
     cdef int require_open(self) except -1
     cdef int remember_key(self, Key *key, uint64_t hash_value, uint32_t slot) except -1

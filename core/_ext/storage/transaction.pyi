@@ -5,6 +5,7 @@ from typing import Self, TypeAlias
 from typing_extensions import Buffer
 
 from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core.storage.spread.commits import Claimed
 
 _Pairs: TypeAlias = Mapping[bytes, Buffer | None] | Iterable[tuple[Buffer, Buffer | None]]
 
@@ -51,6 +52,10 @@ class TransactionCore:
         """Validates and applies the writes; the commit timestamp. RetryableConflict: rolled back, run it again."""
     def may_commit(self) -> bool:
         """Validates a spilled transaction while commits are paused; returns whether it may commit."""
+    routed: Claimed | None
+    """Where it has claims on other nodes; its end releases them."""
+    def written_tree(self) -> int:
+        """A tree of a group that it writes; -1 if it writes to the root, or to nothing."""
     def range_deletes(self) -> list[tuple[bytes, bytes]]:
         """(start, stop) of its range deletes, as internal keys."""
     def begin_commit(self) -> tuple[int, int] | None:

@@ -14,14 +14,14 @@ when it ends (`settle`); from then on, claims keep others from committing confli
 A transaction that only read needs no validation: it is serial at s.
 
 In a cluster a transaction belongs to the term in which it began, since the next leader knows nothing of its locks and
-claims. One that began on a follower can only read.
+claims. One that began on a follower, or that touches spread tables, is settled and committed by the engine's routing.
 """
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free
 cimport cython
-from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
-from libc.string cimport memcpy, memset
+from cpython.bytes cimport PyBytes_AS_STRING
+from libc.string cimport memset
 
 from .batch cimport Operation, operation_get
 from .block cimport KIND_DELETE, KIND_RANGE_DELETE
@@ -33,10 +33,11 @@ from .hashing cimport key_hash, slot_of_hash
 from .keys cimport Key, PREFIX_BYTES, bound_build, key_build, key_free
 from .keyspace cimport Payload, load_value, payload_add, read_key
 from .limits cimport MAX_READ_BYTES, MAX_READ_KEYS
-from .own_rows cimport own_rows_cursor
+from .own_rows cimport copy_tombstones, own_rows_cursor
 from .platform cimport load_u64, sub_u32
 from .read_set cimport (read_set_add_key, read_set_begin_range, read_set_clear, read_set_extend_range,
                         read_set_free, read_set_key_count, read_set_lower_range, read_set_new, read_set_range_count)
+from .routed cimport routes_commit, routing_of
 from .scan cimport Scan, open_scan
 from .spilled cimport check_spilled, settle_spilled
 from .status cimport BUSY, CLOSED, CONFLICT, NO_OFFSET, TOO_LARGE, error_detail, raise_status
@@ -64,8 +65,8 @@ cdef class TransactionCore:
     def __cinit__(self, Engine engine not None, bint serializable, uint64_t as_of, size_t limit_bytes):
         self.engine = engine
         self.state = TRANSACTION_ROLLED_BACK
-        # a replicated database needs every write in its log, so it cannot spill to runs
-        self.writes = write_set_new(limit_bytes, &engine.run_folder if engine.quorum == NULL else NULL)
+        # a replicated database needs every write in its log; only a router can put runs there, in pieces
+        self.writes = write_set_new(limit_bytes, &engine.run_folder if not engine.quorum or engine.has_router else NULL)
         self.reads = read_set_new(MAX_READ_BYTES, MAX_READ_KEYS)
         if self.writes == NULL or self.reads == NULL:
             raise MemoryError()
@@ -152,7 +153,17 @@ cdef class TransactionCore:
                 self.engine.release(claims)
         self.engine.end_values(self.value_turn)
         self.value_turn = 0
+        if self.routed is not None:
+            routed, self.routed = self.routed, None
+            routed.release()
         return 0
+
+    cdef bint is_routed(self) noexcept:
+        """False if this engine can certainly settle and commit the transaction by itself."""
+        return (self.engine.has_router or self.engine.has_rules) and (
+            self.routed is not None or self.writes.runs != NULL or routes_commit(
+                self.engine, self.term, self.reads, self.writes.payload + self.settled_bytes,
+                self.writes.payload_size - self.settled_bytes))
 
     cdef bint move_snapshot(self) except -1:
         """Moves the snapshot to the present. Returns True."""
@@ -196,9 +207,12 @@ cdef class TransactionCore:
     def renew(self):
         """Moves the snapshot to the present for the next statement at "read committed", and forgets earlier reads.
         Returns whether the snapshot moved."""
+        cdef uint64_t before = self.snapshot_ts
         self.require_open()
         self.forget_reads()
-        return load_u64(&self.engine.visible_ts) != self.snapshot_ts and self.move_snapshot()
+        if self.engine.has_router or load_u64(&self.engine.visible_ts) != before:
+            self.move_snapshot()
+        return self.snapshot_ts != before
 
     def settle(self):
         """Ends a statement. Returns 0 if its writes are safe from others until the transaction ends, or if the
@@ -216,21 +230,25 @@ cdef class TransactionCore:
         if (write_set_mark(self.writes) == self.settled and not read_set_key_count(self.reads)
                 and not read_set_range_count(self.reads)):
             return 0
-        if self.engine.quorum != NULL and not self.term and write_set_count(self.writes) == 0:
+        if self.is_routed() and (outcome := routing_of(self.engine).settle(self)) is not None:
+            if outcome:
+                return outcome
+        elif self.engine.quorum != NULL and not self.term and write_set_count(self.writes) == 0:
             return self.forget_reads()                      # a follower has nothing to claim
-        validation.since, validation.reads, validation.term = self.snapshot_ts, self.reads, self.term
-        validation.written_keys, validation.own = True, self.claims
-        with nogil:
-            if write_set_is_spilled(self.writes, self.settled):
-                status = settle_spilled(self.engine, self.writes, self.settled, &validation)
-            else:
-                status = self.engine.settle(&validation, data + self.settled_bytes, size - self.settled_bytes)
-        if status == CONFLICT:
-            holder = error_detail().offset
-            error_detail().status = 0
-            return -1 if holder == <uint64_t> NO_OFFSET else holder
-        if status < 0:
-            raise_status(status)
+        else:
+            validation.since, validation.reads, validation.term = self.snapshot_ts, self.reads, self.term
+            validation.written_keys, validation.own = True, self.claims
+            with nogil:
+                if write_set_is_spilled(self.writes, self.settled):
+                    status = settle_spilled(self.engine, self.writes, self.settled, &validation)
+                else:
+                    status = self.engine.settle(&validation, data + self.settled_bytes, size - self.settled_bytes)
+            if status == CONFLICT:
+                holder = error_detail().offset
+                error_detail().status = 0
+                return -1 if holder == <uint64_t> NO_OFFSET else holder
+            if status < 0:
+                raise_status(status)
         self.settled, self.settled_bytes = write_set_mark(self.writes), size
         self.forget_reads()
         return 0
@@ -254,8 +272,10 @@ cdef class TransactionCore:
             self.committed_ts = self.snapshot_ts
             self.finish(TRANSACTION_COMMITTED)
             return True
+        if self.is_routed() and (commit := routing_of(self.engine).committer(self)) is not None:
+            return self.commit_by(commit)
         if self.writes.runs != NULL:
-            return self.install()
+            return self.commit_by(self.engine.installer())
         status = self.log_quickly(&end_lsn)
         if status == BUSY or (status == 0 and self.engine.durability == DURABILITY_COMMIT):
             with nogil:
@@ -265,15 +285,14 @@ cdef class TransactionCore:
                 if status == 0 and self.engine.durability == DURABILITY_COMMIT:
                     status = self.engine.finish_commit(self.committed_ts, end_lsn)
         if status == TOO_LARGE and self.writes.folder != NULL:       # most writes go to one partition
-            return self.install()
+            return self.commit_by(self.engine.installer())
         self.finish(TRANSACTION_COMMITTED if status == 0 else TRANSACTION_ROLLED_BACK)
         if status == CONFLICT:
             return False
         return raise_status(status) if status < 0 else True
 
-    cdef bint install(self) except -1:
-        """commit_now() for a transaction that has exceeded its memory: its writes become tables directly."""
-        cdef object install = self.engine.installer()
+    cdef bint commit_by(self, object install) except -1:
+        """commit_now() by a callback, for a transaction that has exceeded its memory or belongs elsewhere."""
         cdef object timestamp
         try:
             if install is None:
@@ -326,7 +345,7 @@ cdef class TransactionCore:
         if self.claims != NULL:
             return None
         self.require_open()
-        if self.writes.runs != NULL:
+        if self.writes.runs != NULL or (self.is_routed() and routing_of(self.engine).committer(self) is not None):
             self.finish(TRANSACTION_ROLLED_BACK)
             return None
         with nogil:
@@ -340,6 +359,10 @@ cdef class TransactionCore:
         """Ends the transaction without effect; ending it twice is fine."""
         if self.state == TRANSACTION_OPEN:
             self.finish(TRANSACTION_ROLLED_BACK)
+
+    def written_tree(self):
+        """A tree of a group that it writes; -1 if it writes to the root, or to nothing."""
+        return routing_of(self.engine).written_tree(self) if self.engine.has_rules else -1
 
     def range_deletes(self):
         """[(start, stop)] of its range deletes, as internal keys."""
@@ -526,7 +549,8 @@ cdef class TransactionKeySpace:
             if status < 0:
                 raise_status(status)
             if tombstone_count:
-                hidden = copy_tombstones(tombstones, tombstone_count, core.snapshot_ts + 1, result)
+                result.hidden = copy_tombstones(tombstones, tombstone_count, core.snapshot_ts + 1)
+                hidden = <RangeTombstone *> PyBytes_AS_STRING(result.hidden)
             has_own = own != NULL or tombstone_count != 0
             source, own = own, NULL                         # open_scan owns it from here on, even when it raises
             scan = open_scan(core.engine, self.prefix, start, stop, reverse, limit, core.snapshot_ts + 1, source,
@@ -611,29 +635,6 @@ cdef class TransactionKeySpace:
 
     def __iter__(self):
         return self.scan()
-
-
-cdef RangeTombstone *copy_tombstones(const RangeTombstone *tombstones, size_t count, uint64_t ts,
-                                     TransactionScan scan) except NULL:
-    """Copies the transaction's range deletes and their keys into memory that `scan` owns, all stamped `ts`."""
-    cdef size_t needed = count * sizeof(RangeTombstone), i
-    cdef RangeTombstone *copies
-    cdef char *p
-    for i in range(count):
-        needed += tombstones[i].start_size + tombstones[i].stop_size
-    scan.hidden = PyBytes_FromStringAndSize(NULL, needed)
-    copies = <RangeTombstone *> PyBytes_AS_STRING(scan.hidden)
-    p = <char *> (copies + count)
-    for i in range(count):
-        copies[i] = tombstones[i]
-        copies[i].ts = ts
-        copies[i].start = p
-        memcpy(p, tombstones[i].start, tombstones[i].start_size)
-        p += tombstones[i].start_size
-        copies[i].stop = p
-        memcpy(p, tombstones[i].stop, tombstones[i].stop_size)
-        p += tombstones[i].stop_size
-    return copies
 
 
 cdef class TransactionScan:

@@ -1,0 +1,16 @@
+# Reads and writes as batches (batch.pxd), the form in which they travel. A read of a key is a delete, a read of a range
+# a range delete.
+from libc.stdint cimport uint32_t
+from libc.stddef cimport size_t
+
+from ..storage.batch cimport Operation
+from ..storage.read_set cimport ReadSet
+from ..storage.table_format cimport Buffer
+
+cdef int add_operation(Buffer *out, int kind, uint32_t slot, const char *key, size_t key_size, const char *value,
+                       size_t value_size) noexcept nogil
+cdef int add_reads(Buffer *out, const ReadSet *reads, bint with_keys) noexcept nogil
+# operation_get() for bytes from another node: it raises if they are malformed, or point into a value file.
+cdef const char *next_operation(const char *p, const char *end, Operation *out) except NULL
+# The buffer's bytes, or the exception of a status below 0. It frees the buffer.
+cdef bytes take_bytes(Buffer *buffer, int status)

@@ -1,0 +1,49 @@
+"""Reads and writes as batches of operations, the form in which they travel. A read of a key is a delete, a read of a
+range a range delete. All keys are internal keys."""
+from collections.abc import Iterable
+from typing import Self, final
+
+from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.transaction import TransactionCore
+
+def reads_of(core: TransactionCore) -> bytes:
+    """What the transaction's commit, or the end of its statement, must validate."""
+
+def writes_of(core: TransactionCore) -> bytes | None:
+    """The transaction's writes in their order; None if some have spilled to disk."""
+
+def unsettled_keys_of(core: TransactionCore) -> bytes | None:
+    """The writes that the transaction has not claimed, without their values; None if some have spilled to disk."""
+
+def keys_of(core: TransactionCore) -> bytes:
+    """The writes that the transaction has in memory, without their values."""
+
+def state_of(core: TransactionCore) -> tuple[int, bool, bool, bool, bool]:
+    """(its number if it takes claims, else 0; whether it has some in this engine; whether it claims all its reads;
+    whether its writes are validated; whether it began while this engine took commits)"""
+
+def loaded(engine: Engine, batch: bytes) -> bytes:
+    """A batch of this engine with its large values in place of their pointers."""
+
+@final
+class SortedWrites:
+    """A transaction's last write of each key, in key order and in pieces. Range deletes are not among them."""
+
+    def __new__(cls, core: TransactionCore) -> Self: ...
+    def take(self, bytes_max: int, has_values: bool) -> bytes:
+        """The next piece, which takes about `bytes_max` in a memtable; empty at the end."""
+
+def encode(operations: Iterable[tuple[bytes, bytes | None]], slot: int = -1) -> bytes:
+    """A batch of (key, value or None for a delete), all with this slot; by default each has that of its whole key."""
+
+def encode_range(start: bytes, stop: bytes, slot: int = 0) -> bytes:
+    """A batch of one range delete."""
+
+def decode(batch: bytes) -> list[tuple[bytes, bytes | None, bytes | None]]:
+    """[(key, value or None for a delete, None)], or (start, None, stop) for a range delete."""
+
+def select(batch: bytes, prefixes: bytes) -> tuple[bytes, bytes]:
+    """(the operations in the keyspaces with these prefixes, the others)"""
+
+def spans(batch: bytes) -> list[tuple[bytes, bytes]]:
+    """[(start, stop)] that cover a batch in key order: one for each table or index, and one for each range delete."""

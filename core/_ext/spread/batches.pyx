@@ -1,0 +1,271 @@
+"""Reads and writes as batches (batches.pxd)."""
+cimport cython
+from cpython.bytes cimport PyBytes_FromStringAndSize
+from libc.stdint cimport uint32_t, uint64_t
+from libc.stddef cimport size_t
+from libc.string cimport memcmp, memcpy, memset
+
+from ..storage.batch cimport operation_get, operation_put, operation_size
+from ..storage.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
+from ..storage.cursor cimport Cursor, compare_keys
+from ..storage.engine cimport Engine
+from ..storage.entries cimport ENTRY_HEADER_BYTES, entry_pack
+from ..storage.hashing cimport key_hash, slot_of_hash
+from ..storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
+from ..storage.own_rows cimport own_rows_cursor
+from ..storage.read_set cimport read_set_key, read_set_key_count, read_set_range, read_set_range_count
+from ..storage.spread cimport AREA_BYTES
+from ..storage.status cimport CORRUPTION, INVALID, NO_OFFSET, fail, raise_status
+from ..storage.table_format cimport buffer_free, buffer_reserve
+from ..storage.transaction cimport TransactionCore
+from ..storage.values cimport ValuePointer
+from ..storage.write_set cimport write_set_is_spilled
+
+cdef enum:
+    MEMTABLE_ENTRY_BYTES = 96        # the most that a write takes there beside its key and value
+
+
+cdef inline uint32_t plain_slot(const char *key, size_t key_size) noexcept nogil:
+    return slot_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES))
+
+
+cdef int add_operation(Buffer *out, int kind, uint32_t slot, const char *key, size_t key_size, const char *value,
+                       size_t value_size) noexcept nogil:
+    cdef int status = buffer_reserve(out, operation_size(key_size, value_size))
+    if status == 0:
+        out.size = operation_put(out.data + out.size, kind, slot, key, key_size, value, value_size) - out.data
+    return status
+
+
+cdef int add_reads(Buffer *out, const ReadSet *reads, bint with_keys) noexcept nogil:
+    cdef const char *key
+    cdef const char *stop
+    cdef size_t key_size, stop_size, i
+    cdef uint64_t hash_value
+    cdef uint32_t slot
+    cdef int status = 0
+    for i in range(read_set_key_count(reads) if with_keys else 0):
+        read_set_key(reads, i, &key, &key_size, &hash_value, &slot)
+        status = status or add_operation(out, KIND_DELETE, slot, key, key_size, NULL, 0)
+    for i in range(read_set_range_count(reads)):
+        read_set_range(reads, i, &key, &key_size, &stop, &stop_size)
+        if stop == NULL:
+            stop, stop_size = "\xff", 1
+        if compare_keys(key, key_size, stop, stop_size) < 0:
+            status = status or add_operation(out, KIND_RANGE_DELETE, 0, key, key_size, stop, stop_size)
+    return status
+
+
+cdef const char *next_operation(const char *p, const char *end, Operation *out) except NULL:
+    p = operation_get(p, end, out)
+    if (p == NULL or out.kind == KIND_POINTER or not PREFIX_BYTES <= out.key_size <= PREFIX_BYTES + MAX_KEY_BYTES + 1
+            or (out.kind == KIND_DELETE and out.value_size)):
+        raise_status(fail(INVALID, "malformed batch", NULL, <uint64_t> NO_OFFSET))
+    return p
+
+
+cdef bytes take_bytes(Buffer *buffer, int status):
+    try:
+        if status < 0:
+            raise_status(status)
+        return PyBytes_FromStringAndSize(buffer.data, buffer.size)
+    finally:
+        buffer_free(buffer)
+
+
+cdef bytes with_values(Engine engine, const char *batch, size_t size):
+    """The batch with its large values in place of their pointers."""
+    cdef Buffer out = Buffer(NULL, 0, 0)
+    cdef int status = 0
+    if size <= engine.value_threshold and not has_pointers(batch, size):
+        return batch[:size]
+    with nogil:
+        status = entry_pack(engine, 0, batch, size, &out)
+    if status == 1:
+        status = fail(CORRUPTION, "a large value of the transaction is gone", NULL, <uint64_t> NO_OFFSET)
+    return take_bytes(&out, status)[ENTRY_HEADER_BYTES:]
+
+
+cdef bint has_pointers(const char *p, size_t size) noexcept nogil:
+    cdef const char *end = p + size
+    cdef Operation operation
+    while p != end:
+        p = operation_get(p, end, &operation)
+        if p == NULL or operation.kind == KIND_POINTER:
+            return True
+    return False
+
+
+cdef bytes without_values(const char *p, size_t size):
+    cdef const char *end = p + size
+    cdef Buffer out = Buffer(NULL, 0, 0)
+    cdef Operation operation
+    cdef int status = 0
+    while p != end and status == 0:
+        p = operation_get(p, end, &operation)
+        if operation.kind != KIND_RANGE_DELETE:
+            operation.kind, operation.value_size = KIND_DELETE if operation.kind == KIND_DELETE else KIND_PUT, 0
+        status = add_operation(&out, operation.kind, operation.slot, operation.key, operation.key_size,
+                               operation.value, operation.value_size)
+    return take_bytes(&out, status)
+
+
+def reads_of(TransactionCore core not None):
+    """What the transaction's commit, or the end of its statement, must validate."""
+    cdef Buffer out = Buffer(NULL, 0, 0)
+    return take_bytes(&out, add_reads(&out, core.reads, True))
+
+
+def writes_of(TransactionCore core not None):
+    """The transaction's writes in their order; None if some have spilled to disk."""
+    return None if core.writes.runs != NULL else with_values(core.engine, core.writes.payload, core.writes.payload_size)
+
+
+def unsettled_keys_of(TransactionCore core not None):
+    """The writes that the transaction has not claimed, without their values; None if some have spilled to disk."""
+    if write_set_is_spilled(core.writes, core.settled):
+        return None
+    cdef size_t start = 0 if core.writes.runs != NULL else core.settled_bytes
+    return without_values(core.writes.payload + start, core.writes.payload_size - start)
+
+
+def keys_of(TransactionCore core not None):
+    """The writes that the transaction has in memory, without their values."""
+    return without_values(core.writes.payload, core.writes.payload_size)
+
+
+def state_of(TransactionCore core not None):
+    """(its number if it takes claims, else 0; whether it has some in this engine; whether it claims all its reads;
+    whether its writes are validated; whether it began while this engine took commits)"""
+    cdef bint has_claims = core.claims != NULL
+    return (core.claims.number if has_claims else 0, has_claims and core.claims.is_listed,
+            has_claims and core.claims.locks_reads, not core.tracks_reads, core.engine.quorum == NULL or core.term != 0)
+
+
+def loaded(Engine engine not None, bytes batch not None):
+    """A batch of this engine with its large values in place of their pointers."""
+    return with_values(engine, batch, len(batch))
+
+
+@cython.final
+cdef class SortedWrites:
+    """A transaction's last write of each key, in key order and in pieces. Range deletes are not among them."""
+    cdef TransactionCore core
+    cdef Cursor *source
+    cdef int moved
+
+    def __cinit__(self, TransactionCore core not None):
+        self.core = core
+        with nogil:
+            self.moved = own_rows_cursor(core.writes, "", 0, "\xff", 1, 0, &self.source)
+            if self.moved == 0 and self.source != NULL:
+                self.moved = self.source.seek_first(self.source)
+
+    def __dealloc__(self):
+        if self.source != NULL:
+            self.source.free(self.source)
+
+    def take(self, size_t bytes_max, bint has_values):
+        """The next piece, which takes about `bytes_max` in a memtable; empty at the end."""
+        cdef Buffer out = Buffer(NULL, 0, 0)
+        cdef Cursor *source = self.source
+        cdef ValuePointer pointer
+        cdef size_t more = 0
+        cdef int status = 0
+        cdef bytes piece
+        with nogil:
+            while self.moved == 1 and status == 0 and out.size + more < bytes_max:
+                more += MEMTABLE_ENTRY_BYTES
+                if source.kind == KIND_POINTER and has_values:
+                    memcpy(&pointer, source.value, sizeof(ValuePointer))
+                    more += pointer.value_size
+                status = add_operation(&out, source.kind, plain_slot(source.key, source.key_size), source.key,
+                                       source.key_size, source.value, source.value_size)
+                self.moved = source.next(source)
+        piece = take_bytes(&out, min(status, self.moved))
+        return with_values(self.core.engine, piece, len(piece)) if has_values else without_values(piece, len(piece))
+
+
+def encode(operations, int slot=-1):
+    """A batch of (key, value or None for a delete), all with this slot; by default each has that of its whole key."""
+    cdef Buffer out = Buffer(NULL, 0, 0)
+    cdef bytes key, value
+    cdef int status = 0
+    try:
+        for key, value in operations:
+            if not key:
+                raise ValueError("an internal key begins with its keyspace")
+            status = status or add_operation(
+                &out, KIND_DELETE if value is None else KIND_PUT, plain_slot(key, len(key)) if slot < 0 else slot, key,
+                len(key), <const char *> value if value else NULL, len(value) if value else 0)
+        return take_bytes(&out, status)
+    finally:
+        buffer_free(&out)
+
+
+def encode_range(bytes start not None, bytes stop not None, uint32_t slot=0):
+    """A batch of one range delete."""
+    cdef Buffer out = Buffer(NULL, 0, 0)
+    return take_bytes(&out, add_operation(&out, KIND_RANGE_DELETE, slot, start, len(start), stop, len(stop)))
+
+
+def decode(bytes batch not None):
+    """[(key, value or None for a delete, None)], or (start, None, stop) for a range delete."""
+    cdef const char *p = batch
+    cdef const char *end = p + len(batch)
+    cdef Operation operation
+    cdef list operations = []
+    while p != end:
+        p = next_operation(p, end, &operation)
+        value = operation.value[:operation.value_size]
+        operations.append((operation.key[:operation.key_size], value if operation.kind == KIND_PUT else None,
+                           value if operation.kind == KIND_RANGE_DELETE else None))
+    return operations
+
+
+def select(bytes batch not None, bytes prefixes not None):
+    """(the operations in the keyspaces with these prefixes, the others)"""
+    cdef const char *p = batch
+    cdef const char *end = p + len(batch)
+    cdef Operation operation
+    cdef Buffer out[2]
+    cdef bint is_other[256]
+    cdef unsigned char prefix
+    cdef int status = 0
+    memset(out, 0, sizeof(out))
+    is_other = [True] * 256
+    for prefix in prefixes:
+        is_other[prefix] = False
+    try:
+        while p != end and status == 0:
+            p = next_operation(p, end, &operation)
+            status = add_operation(&out[is_other[<unsigned char> operation.key[0]]], operation.kind, operation.slot,
+                                   operation.key, operation.key_size, operation.value, operation.value_size)
+        return take_bytes(&out[0], status), take_bytes(&out[1], status)
+    finally:
+        buffer_free(&out[0])
+        buffer_free(&out[1])
+
+
+def spans(bytes batch not None):
+    """[(start, stop)] that cover a batch in key order: one for each table or index, and one for each range delete."""
+    cdef const char *p = batch
+    cdef const char *end = p + len(batch)
+    cdef Operation operation, first, last
+    cdef list found = []
+    first.key = NULL
+    while p != end:
+        p = next_operation(p, end, &operation)
+        if operation.kind == KIND_RANGE_DELETE:
+            found.append((operation.key[:operation.key_size], operation.value[:operation.value_size]))
+            continue
+        if first.key != NULL and memcmp(first.key, operation.key,
+                                        min(first.key_size, operation.key_size, <uint32_t> AREA_BYTES)):
+            found.append((first.key[:first.key_size], last.key[:last.key_size] + b"\0"))
+            first.key = NULL
+        if first.key == NULL:
+            first = operation
+        last = operation
+    if first.key != NULL:
+        found.append((first.key[:first.key_size], last.key[:last.key_size] + b"\0"))
+    return found

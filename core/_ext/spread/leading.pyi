@@ -1,0 +1,68 @@
+"""The engine of a group, or of the root, as its leader serves other nodes: the steps that must be atomic.
+
+Reads and writes are batches (batches.pyi). The exceptions are those of core/storage/spread/router.py.
+"""
+from typing import Self, final
+
+from phantomdb.core._ext.storage.engine import Engine
+
+@final
+class Checks:
+    """What a transaction has read and written in one group, and how that is validated. `holder`: its number if it has
+    claims here, which leave nothing to validate."""
+
+    def __new__(cls, since: int, reads: bytes, writes: bytes, validates_writes: bool, holder: int = 0) -> Self: ...
+
+@final
+class Holding:
+    """The claims of a transaction whose coordinator is elsewhere. They end with this object. `number` 0: it is
+    prepared; `is_optimistic` then says that it had no claims before."""
+
+    def __new__(cls, engine: Engine, number: int, locks_reads: bool, is_optimistic: bool = False) -> Self: ...
+    def end(self) -> None:
+        """Ends the claims now."""
+
+@final
+class LeadingEngine:
+    """An engine in one term as leader. `lane`: the number of its group; -1 for the root. NotLeader."""
+
+    def __new__(cls, engine: Engine, lane: int) -> Self: ...
+    def adopt(self, tick: int) -> None:
+        """All later stamps are above `tick`, and those of a group within the room of its newest."""
+    def reserve_room(self, bound: int) -> tuple[int, int | None]:
+        """At the root: (the timestamp of a new tick, the index of the newest entry). The root stamps nothing within
+        the tick's room. If that would reach beyond `bound`, nothing is reserved, and the index is None."""
+    @property
+    def last(self) -> int:
+        """The stamp of the newest entry, which may lack its majority."""
+    def close_past(self, reads: bytes, snapshot: int) -> None:
+        """Makes sure that these keys and ranges get no more versions at or below `snapshot`. MustWait: they may."""
+    def get(self, keys: bytes, snapshot: int, may_block: bool) -> bytes:
+        """A batch of the rows that these keys have at `snapshot`; 0: in the newest entry, with a majority or not."""
+    def page(self, start: bytes, stop: bytes, is_reverse: bool, snapshot: int, trees: int, rows_max: int,
+             bytes_max: int) -> tuple[bytes, bytes | None]:
+        """(a batch of the first rows of [start, stop) at `snapshot`, as for get(); its last key, or None if no row
+        follows). It reads the run of trees that covers the bits of `trees`; 0: all."""
+    def holder(self, key: bytes, other_than: int) -> int:
+        """As Engine.holder(). MustWait: the key is held by a prepared transaction."""
+    def settle(self, checks: Checks, claimed: Checks, fresh: Holding | None) -> int:
+        """Ends a statement at "read committed", as TransactionCore.settle() does: validates `checks`, and claims
+        `claimed`. `fresh`: takes the claims if the transaction has none here; None: it must have some."""
+    def claimed_reads(self, number: int) -> bytes:
+        """What the transaction holds here beside the keys that it writes, as reads. ClaimsLost."""
+    def hold(self, holding: Holding, claimed: Checks, prepared_ts: int) -> None:
+        """Takes the claims of a transaction that an earlier leader has prepared."""
+    def require_room(self, writes: bytes) -> None:
+        """LimitExceeded: one entry could not have these writes."""
+    def append(self, entry: bytes, above: int, may_block: bool, checks: Checks | None = None, *,
+               is_stamped: bool = False, fence: Checks | None = None, root: Engine | None = None,
+               root_checks: Checks | None = None, holding: Holding | None = None, claimed: Checks | None = None,
+               prepares: bool = False, finishes: bool = False, ends_claims: bool = True) -> int:
+        """Appends an entry with a stamp above `above`, and returns that. It does not wait for a majority.
+
+        checks       are validated first; or with claims, these must still be here, and end if `ends_claims`
+        fence        reads that are validated even then
+        root_checks  reads that are validated in the engine `root`
+        is_stamped   the stamp replaces the first eight bytes of the first value
+        holding      also takes `claimed`; readers wait for it if `prepares`, and it ends if `finishes`
+        """

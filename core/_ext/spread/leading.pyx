@@ -1,0 +1,588 @@
+"""The engine of a group, or of the root, as its leader serves other nodes: the steps that must be atomic.
+
+    read     commit lock [ no later stamp at or below s; no prepared writer at or below s ] -> no such version that
+             lacks its majority -> read
+    append   commit lock [ room in memtables -> stamp -> checks -> log, memtables -> claims ]
+
+core/storage/spread/participant.py builds commit, prepare and finish from these. No Python object is made while the
+commit lock is held: the garbage collector could end a transaction, which takes the same lock.
+"""
+cimport cython
+from libc.stdint cimport uint32_t, uint64_t
+from libc.stddef cimport size_t
+from libc.string cimport memcpy, memset
+from posix.unistd cimport write
+
+from ..storage.batch cimport Operation, operation_get, operation_size, varint_put
+from ..storage.block cimport KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
+from ..storage.claims cimport Claims, claims_add, claims_check, claims_cover, claims_holder, claims_new
+from ..storage.cursor cimport VersionRef
+from ..storage.engine cimport DURABILITY_COMMIT, Engine
+from ..storage.entries cimport ENTRY_HEADER_BYTES, entry_localise
+from ..storage.guard cimport guard_enter, guard_exit
+from ..storage.hashing cimport key_hash
+from ..storage.keyspace cimport load_value
+from ..storage.memtable cimport memtable_entry_bytes
+from ..storage.platform cimport add_u32, load_ptr, load_u64, mutex_lock, mutex_trylock, mutex_unlock, put_u64
+from ..storage.read_set cimport ReadSet, read_set_add_key, read_set_begin_range, read_set_free, read_set_new
+from ..storage.scan cimport Row, Scan, open_local_scan
+from ..storage.spread cimport (CLAIMS_LOST, MUST_WAIT, NEEDS_TICK, ROOM_SIZE, SLOTS_PER_TREE, TREE_COUNT, Spread,
+                               next_stamp)
+from ..storage.status cimport BUSY, CONFLICT, INVALID, NO_OFFSET, TOO_LARGE, error_detail, fail, raise_status
+from ..storage.table_format cimport Buffer, buffer_free, buffer_reserve
+from ..storage.validation cimport Validation, validate
+from ..storage.values cimport value_log_sync
+from ..storage.view cimport View, view_changed_key, view_changed_range, view_get
+from .batches cimport add_operation, add_reads, next_operation, take_bytes
+
+cdef uint64_t PREPARED = <uint64_t> 1 << 63             # the number of all prepared transactions in their claims
+cdef uint64_t NEWEST = <uint64_t> -2
+cdef size_t NO_LIMIT = <size_t> 1 << 40
+
+
+cdef inline int checked(int status) except -1:
+    return raise_status(status) if status < 0 else 0
+
+
+cdef inline void lock(Engine engine) noexcept:
+    if not mutex_trylock(&engine.commit_mutex):
+        with nogil:
+            mutex_lock(&engine.commit_mutex)
+
+
+cdef bint has_large_values(Engine engine, bytes batch) except -1:
+    """It also checks the batch's form."""
+    cdef const char *p = batch
+    cdef const char *end = p + len(batch)
+    cdef Operation operation
+    cdef bint has_any = False
+    while p != end:
+        p = next_operation(p, end, &operation)
+        has_any = has_any or (operation.kind == KIND_PUT and operation.value_size > engine.value_threshold)
+    return has_any
+
+
+cdef Claims *find_claims(Engine engine, uint64_t number) noexcept nogil:
+    cdef Claims *claims = engine.claims
+    while claims != NULL and claims.number != number:
+        claims = claims.next
+    return claims
+
+
+cdef void list_claims(Engine engine, Claims *claims) noexcept nogil:
+    if not claims.is_listed:
+        claims.next, claims.is_listed, engine.claims = engine.claims, True, claims
+
+
+cdef void unlist_claims(Engine engine, Claims *claims) noexcept nogil:
+    cdef Claims **link = &engine.claims
+    while link[0] != claims and link[0] != NULL:
+        link = &link[0].next
+    if link[0] != NULL:
+        link[0] = claims.next
+    claims.is_listed = False
+
+
+@cython.final
+cdef class Checks:
+    """What a transaction has read and written in one group, and how that is validated. `holder`: its number if it has
+    claims here, which leave nothing to validate."""
+    cdef Validation validation
+    cdef bytes writes
+    cdef const char *data
+    cdef size_t size
+    cdef uint64_t holder
+    cdef bint depends                # on its snapshot
+
+    def __cinit__(self, uint64_t since, bytes reads not None, bytes writes not None, bint validates_writes,
+                  uint64_t holder=0):
+        cdef const char *p = writes
+        cdef const char *end = p + len(writes)
+        cdef Operation operation
+        cdef size_t index
+        self.writes, self.data, self.size, self.holder = writes, writes, len(writes), holder
+        while p != end:
+            p = next_operation(p, end, &operation)
+        self.validation.since, self.validation.written_keys = since, validates_writes
+        self.depends = len(reads) != 0 or validates_writes
+        self.validation.reads = read_set_new(NO_LIMIT, NO_LIMIT)
+        if self.validation.reads == NULL:
+            raise MemoryError()
+        p = reads
+        end = p + len(reads)
+        while p != end:
+            p = next_operation(p, end, &operation)
+            if operation.kind == KIND_RANGE_DELETE:
+                checked(read_set_begin_range(self.validation.reads, operation.key, operation.key_size, operation.value,
+                                             operation.value_size, &index))
+            else:
+                checked(read_set_add_key(self.validation.reads, operation.key, operation.key_size,
+                                         key_hash(operation.key, operation.key_size), operation.slot))
+
+    def __dealloc__(self):
+        read_set_free(self.validation.reads)
+
+
+@cython.final
+@cython.no_gc_clear                  # __dealloc__ needs the engine, even in a garbage cycle
+cdef class Holding:
+    """The claims of a transaction whose coordinator is elsewhere. They end with this object. `number` 0: it is
+    prepared; `is_optimistic` then says that it had no claims before."""
+    cdef Engine engine
+    cdef Claims *claims
+
+    def __cinit__(self, Engine engine not None, uint64_t number, bint locks_reads, bint is_optimistic=False):
+        self.engine, self.claims = engine, claims_new(number or PREPARED)
+        if self.claims == NULL:
+            raise MemoryError()
+        self.claims.locks_reads, self.claims.is_optimistic = locks_reads, is_optimistic
+        self.claims.is_committing = number == 0
+
+    def __dealloc__(self):
+        if self.claims != NULL and not self.claims.is_listed:
+            self.engine.release(self.claims)
+        elif self.claims != NULL and self.engine.fork_counter[0] == self.engine.fork_stamp:
+            with nogil:
+                self.engine.release(self.claims)
+
+    def end(self):
+        """Ends the claims now."""
+        lock(self.engine)
+        if self.claims.is_listed:
+            unlist_claims(self.engine, self.claims)
+        mutex_unlock(&self.engine.commit_mutex)
+
+
+cdef int require_unchanged(Engine engine, const Claims *claims, Validation *validation, const char *writes, size_t size,
+                           bint depends, bint may_block) noexcept nogil:
+    cdef uint32_t token = guard_enter(engine.guard)
+    cdef int status = engine.check_usable()
+    if status == 0:
+        status = validate(<View *> load_ptr(<void **> &engine.view), engine.gaps, claims, engine.spread, validation,
+                          writes, size, may_block)
+    guard_exit(engine.guard, token)
+    if status == 0 and depends and engine.has_forgotten(validation.since):
+        return fail(CONFLICT, "the transaction is too old to be validated; run it again", NULL, <uint64_t> NO_OFFSET)
+    return status
+
+
+cdef int add_page_row(Buffer *out, char prefix, const char *buffer, const Row *row) noexcept nogil:
+    """operation_put() for a row of a scan, whose key lacks its keyspace."""
+    cdef int status = buffer_reserve(out, operation_size(row.key_size + 1, row.value_size))
+    cdef char *p = out.data + out.size
+    if status < 0:
+        return status
+    p[0], p[1], p[2] = <char> KIND_PUT, 0, 0
+    p = varint_put(p + 3, row.key_size + 1)
+    p[0] = prefix
+    memcpy(p + 1, buffer + row.key_offset, row.key_size)
+    p = varint_put(p + 1 + row.key_size, row.value_size)
+    memcpy(p, buffer + row.value_offset, row.value_size)
+    out.size = p + row.value_size - out.data
+    return 0
+
+
+cdef struct Step:                    # the arguments of an append
+    const char *payload
+    size_t size
+    uint64_t above
+    char *stamp_at                   # where the entry has its own stamp; NULL: nowhere
+    Claims *held                     # of a prepared transaction, or NULL
+    bint prepares                    # readers wait for `held` from now on
+    bint finishes                    # `held` ends
+    bint ends_claims                 # those of `Checks.holder` end
+    bint may_block
+    uint64_t stamp
+    uint64_t end_lsn
+
+
+@cython.final
+cdef class LeadingEngine:
+    """An engine in one term as leader. `lane`: the number of its group; -1 for the root."""
+    cdef Engine engine
+    cdef Spread *spread
+    cdef uint64_t term
+
+    def __cinit__(self, Engine engine not None, int lane):
+        self.engine, self.spread = engine, <Spread *> engine.spread
+        self.term = load_u64(&engine.quorum.term) if engine.quorum != NULL else 0
+        checked(engine.check_usable() or engine.check_term(self.term))
+        lock(engine)
+        self.spread.is_group, self.spread.lane = lane >= 0, lane & (TREE_COUNT - 1)
+        mutex_unlock(&engine.commit_mutex)
+
+    # ---------------------------------------------------------------- time
+
+    def adopt(self, uint64_t tick):
+        """All later stamps are above `tick`, and those of a group within the room of its newest."""
+        if tick + ROOM_SIZE > load_u64(&self.spread.limit_ts):
+            lock(self.engine)
+            self.spread.floor_ts = max(self.spread.floor_ts, (tick | 1) + 1)
+            self.spread.limit_ts = max(self.spread.limit_ts, tick + ROOM_SIZE)
+            mutex_unlock(&self.engine.commit_mutex)
+
+    def reserve_room(self, uint64_t bound):
+        """At the root: (the timestamp of a new tick, the index of the newest entry). The root stamps nothing within
+        the tick's room. If that would reach beyond `bound`, nothing is reserved, and the index is None."""
+        cdef Engine engine = self.engine
+        cdef uint64_t tick, index
+        cdef int status
+        lock(engine)
+        status = engine.check_term(self.term)
+        tick = next_stamp(self.spread, engine.last_ts)
+        index = max(engine.last_ts, engine.quorum.last_mark) if engine.quorum != NULL else engine.last_ts
+        if status == 0 and tick + ROOM_SIZE <= bound:
+            self.spread.floor_ts = tick + ROOM_SIZE
+        mutex_unlock(&engine.commit_mutex)
+        checked(status)
+        return tick, index if tick + ROOM_SIZE <= bound else None
+
+    @property
+    def last(self):
+        """The stamp of the newest entry, which may lack its majority."""
+        return load_u64(&self.engine.last_ts)
+
+    # ---------------------------------------------------------------- reading
+
+    cdef bint is_prepared(self, const char *p, const char *end, uint64_t snapshot) noexcept nogil:
+        cdef const Claims *claims = self.engine.claims
+        cdef const char *at
+        cdef Operation operation
+        while claims != NULL:
+            at = p if 0 < claims.prepared_ts <= snapshot else end
+            while at != end:
+                at = operation_get(at, end, &operation)
+                if claims_cover(claims, operation.key, operation.key_size,
+                                operation.value if operation.kind == KIND_RANGE_DELETE else NULL, operation.value_size):
+                    return True
+            claims = claims.next
+        return False
+
+    cdef int lacks_majority(self, Engine engine, const char *p, const char *end, uint64_t snapshot) noexcept nogil:
+        """Only memtables have such versions, so this reads no file."""
+        cdef uint64_t visible = load_u64(&engine.visible_ts)
+        cdef Operation operation
+        cdef View *view
+        cdef uint32_t token
+        cdef int status
+        if visible >= min(snapshot, load_u64(&engine.last_ts)):
+            return 0
+        token = guard_enter(engine.guard)
+        status = engine.check_usable()
+        view = <View *> load_ptr(<void **> &engine.view)
+        while p != end and status == 0:
+            p = operation_get(p, end, &operation)
+            if operation.kind == KIND_RANGE_DELETE:
+                status = view_changed_range(view, operation.key, operation.key_size, operation.value,
+                                            operation.value_size, visible)
+            else:
+                status = view_changed_key(view, engine.partition_of(operation.slot), operation.key, operation.key_size,
+                                          key_hash(operation.key, operation.key_size), visible, False)
+        guard_exit(engine.guard, token)
+        return 1 if status == BUSY else status
+
+    def close_past(self, bytes reads not None, uint64_t snapshot):
+        """Makes sure that these keys and ranges get no more versions at or below `snapshot`. MustWait: they may."""
+        cdef const char *p = reads
+        cdef int status
+        has_large_values(self.engine, reads)
+        lock(self.engine)
+        status = self.engine.check_usable() or self.engine.check_term(self.term)
+        self.spread.floor_ts = max(self.spread.floor_ts, (snapshot | 1) + 1)
+        status = status or self.is_prepared(p, p + len(reads), snapshot)
+        mutex_unlock(&self.engine.commit_mutex)
+        status = status or self.lacks_majority(self.engine, p, p + len(reads), snapshot)
+        checked(MUST_WAIT if status == 1 else status)
+
+    cdef uint64_t open_snapshot(self, uint64_t snapshot) except 0:
+        if snapshot == 0:
+            return NEWEST
+        checked(self.engine.open_snapshot(snapshot, &snapshot))
+        return snapshot
+
+    def get(self, bytes keys not None, uint64_t snapshot, bint may_block):
+        """A batch of the rows that these keys have at `snapshot`; 0: in the newest entry, with a majority or not."""
+        cdef Engine engine = self.engine
+        cdef const char *p = keys
+        cdef const char *end = p + len(keys)
+        cdef Buffer out = Buffer(NULL, 0, 0)
+        cdef Operation key
+        snapshot = self.open_snapshot(snapshot)
+        try:
+            while p != end:
+                p = next_operation(p, end, &key)
+                self.add_row(&key, snapshot, may_block, &out)
+            return take_bytes(&out, 0)
+        finally:
+            buffer_free(&out)
+            engine.close_snapshot(snapshot)
+
+    cdef int add_row(self, const Operation *key, uint64_t snapshot, bint may_block, Buffer *out) except -1:
+        cdef Engine engine = self.engine
+        cdef uint64_t hash_value = key_hash(key.key, key.key_size)
+        cdef uint32_t partition = engine.partition_of(key.slot), token = guard_enter(engine.guard)
+        cdef View *view = <View *> load_ptr(<void **> &engine.view)
+        cdef VersionRef version
+        cdef bytes large
+        cdef int status
+        try:
+            status = engine.check_usable() or view_get(view, partition, key.key, key.key_size, hash_value, snapshot,
+                                                       False, &version)
+            if status == BUSY and may_block:
+                with nogil:
+                    status = view_get(view, partition, key.key, key.key_size, hash_value, snapshot, True, &version)
+            if status != 1:
+                return checked(status)
+            if version.kind == KIND_POINTER:
+                checked(0 if may_block else BUSY)
+                large = load_value(engine, version.kind, version.value, version.value_size)
+                version.value, version.value_size = large, len(large)
+            return checked(add_operation(out, KIND_PUT, key.slot, key.key, key.key_size, version.value,
+                                         version.value_size))
+        finally:
+            guard_exit(engine.guard, token)
+
+    def page(self, bytes start not None, bytes stop not None, bint is_reverse, uint64_t snapshot, uint32_t trees,
+             uint64_t rows_max, size_t bytes_max):
+        """(a batch of the first rows of [start, stop) at `snapshot`, as for get(); its last key, or None if no row
+        follows). It reads the run of trees that covers the bits of `trees`; 0: all."""
+        cdef Engine engine = self.engine
+        cdef uint32_t first = 0, last = TREE_COUNT - 1
+        cdef Buffer out = Buffer(NULL, 0, 0)
+        cdef const Row *row = NULL
+        cdef char prefix
+        cdef Scan scan
+        cdef bytes last_key = None
+        cdef uint32_t i
+        if not start or not stop or not rows_max:
+            checked(fail(INVALID, "a page needs bounds and rows", NULL, <uint64_t> NO_OFFSET))
+        prefix = start[0]
+        while trees and not trees >> first & 1:
+            first += 1
+        while trees and not trees >> last & 1:
+            last -= 1
+        first, last = engine.partition_of(first * SLOTS_PER_TREE), engine.partition_of((last + 1) * SLOTS_PER_TREE - 1)
+        snapshot = self.open_snapshot(snapshot)
+        try:
+            scan = open_local_scan(engine, start, stop, is_reverse, snapshot, first, last - first + 1, rows_max <= 1000)
+            scan.remaining = rows_max
+            scan.row_goal = min(scan.row_goal, rows_max)
+            if snapshot == NEWEST:
+                scan.pages = []                             # so it learns no gaps from entries that may be cut
+            while not scan.is_at_end and out.size < bytes_max and scan.refill():
+                for i in range(scan.row_count):
+                    row = &scan.rows[i]
+                    checked(add_page_row(&out, prefix, scan.buffer, row))
+                last_key = start[:1] + scan.buffer[row.key_offset:row.key_offset + row.key_size]
+            return take_bytes(&out, 0), None if scan.is_at_end and scan.remaining else last_key
+        finally:
+            buffer_free(&out)
+            engine.close_snapshot(snapshot)
+
+    # ---------------------------------------------------------------- claims
+
+    def holder(self, bytes key not None, uint64_t other_than):
+        """As Engine.holder(). MustWait: the key is held by a prepared transaction."""
+        cdef const char *data = key
+        cdef size_t size = len(key)
+        cdef uint64_t number
+        checked(self.engine.check_term(self.term))
+        lock(self.engine)
+        number = claims_holder(self.engine.claims, find_claims(self.engine, other_than), data, size)
+        mutex_unlock(&self.engine.commit_mutex)
+        checked(MUST_WAIT if number == PREPARED else 0)
+        return number
+
+    def settle(self, Checks checks not None, Checks claimed not None, Holding fresh):
+        """Ends a statement at "read committed", as TransactionCore.settle() does: validates `checks`, and claims
+        `claimed`. `fresh`: takes the claims if the transaction has none here; None: it must have some."""
+        cdef Engine engine = self.engine
+        cdef Claims *own = NULL
+        cdef Claims *spare = NULL if fresh is None else fresh.claims
+        cdef uint64_t holder = <uint64_t> NO_OFFSET
+        cdef int status
+        lock(engine)
+        status = engine.check_term(self.term)
+        if status == 0:
+            own = checks.validation.own = find_claims(engine, checks.holder) or spare
+            status = CLAIMS_LOST if own == NULL else require_unchanged(
+                engine, engine.claims, &checks.validation, checks.data, checks.size, True, True)
+        if status == CONFLICT:
+            holder = error_detail().offset
+        if status == 0 or (status == CONFLICT and own.locks_reads and holder == <uint64_t> NO_OFFSET):
+            # Stale reads are claimed too, so that the retry cannot be stale.
+            status = engine._add_claims_locked(own, claimed.validation.reads, claimed.data, claimed.size) or status
+            holder = error_detail().offset
+        mutex_unlock(&engine.commit_mutex)
+        if status != CONFLICT:
+            return checked(status)
+        error_detail().status = 0
+        checked(MUST_WAIT if holder == PREPARED else 0)
+        return -1 if holder == <uint64_t> NO_OFFSET else holder
+
+    def claimed_reads(self, uint64_t number):
+        """What the transaction holds here beside the keys that it writes, as reads. ClaimsLost."""
+        cdef Buffer out = Buffer(NULL, 0, 0)
+        cdef const Claims *own
+        cdef int status
+        lock(self.engine)
+        own = find_claims(self.engine, number)
+        status = self.engine.check_term(self.term) or (CLAIMS_LOST if own == NULL else 0)
+        status = status or add_reads(&out, own.exclusive, False) or add_reads(&out, own.referenced, True)
+        status = status or add_reads(&out, own.shared, True)
+        mutex_unlock(&self.engine.commit_mutex)
+        return take_bytes(&out, status)
+
+    def hold(self, Holding holding not None, Checks claimed not None, uint64_t prepared_ts):
+        """Takes the claims of a transaction that an earlier leader has prepared."""
+        cdef int status
+        lock(self.engine)
+        status = self.engine.check_term(self.term) or claims_add(
+            NULL, holding.claims, claimed.validation.reads, claimed.data, claimed.size)
+        if status == 0:
+            holding.claims.prepared_ts = prepared_ts
+            list_claims(self.engine, holding.claims)
+        mutex_unlock(&self.engine.commit_mutex)
+        checked(status)
+
+    # ---------------------------------------------------------------- writing
+
+    def require_room(self, bytes writes not None):
+        """LimitExceeded: one entry could not have these writes."""
+        cdef const char *p = writes
+        cdef const char *end = p + len(writes)
+        cdef Operation operation
+        cdef size_t needed[TREE_COUNT]
+        cdef size_t *share
+        memset(needed, 0, sizeof(needed))
+        while p != end:
+            p = next_operation(p, end, &operation)
+            share = &needed[self.engine.partition_of(operation.slot) % TREE_COUNT]
+            share[0] += memtable_entry_bytes(operation.key_size, min(operation.value_size, self.engine.value_threshold))
+            if share[0] > self.engine.batch_bytes_max * 3 // 4:
+                checked(fail(TOO_LARGE, "the transaction does not fit the memtables of a group; give its nodes a "
+                             "larger memtable_bytes", NULL, <uint64_t> NO_OFFSET))
+
+    cdef int check_claims(self, Checks checks, Claims **own) noexcept nogil:
+        """A transaction with claims cannot be refused, but it waits for those that have read what it writes and may
+        yet be decided later than itself."""
+        cdef const Claims *other = self.engine.claims
+        cdef Claims alone
+        own[0] = find_claims(self.engine, checks.holder)
+        if own[0] == NULL:
+            return CLAIMS_LOST
+        while other != NULL:
+            if other.is_optimistic:
+                alone = other[0]
+                alone.next = NULL
+                if claims_check(&alone, NULL, checks.data, checks.size) < 0:
+                    own[0].is_committing = True             # so that no more of them come
+                    return MUST_WAIT
+            other = other.next
+        return 0
+
+    cdef int append_locked(self, Engine engine, Step *step, Checks checks, Checks fence, Engine root,
+                           Checks root_checks, Checks claimed) noexcept nogil:
+        cdef Claims *own = NULL
+        cdef Validation of_term
+        cdef int status
+        of_term.term = self.term
+        status = engine._ready_locked(step.payload, step.size, &of_term, step.may_block)
+        if status < 0:
+            return status
+        self.spread.floor_ts = max(self.spread.floor_ts, (step.above | 1) + 1)
+        step.stamp = next_stamp(self.spread, engine.last_ts)
+        if step.stamp == 0:
+            return NEEDS_TICK
+        if checks is not None and checks.holder:
+            status = self.check_claims(checks, &own)
+        elif checks is not None:
+            checks.validation.own = step.held
+            status = require_unchanged(engine, engine.claims, &checks.validation, checks.data, checks.size,
+                                       checks.depends, step.may_block)
+        if status == 0 and fence is not None:
+            status = require_unchanged(engine, NULL, &fence.validation, NULL, 0, True, step.may_block)
+        if status == 0 and root_checks is not None:         # after the stamp: the root's replica has all up to its room
+            status = require_unchanged(root, NULL, &root_checks.validation, NULL, 0, True, step.may_block)
+        if status == 0 and claimed is not None:
+            status = claims_add(NULL, step.held, claimed.validation.reads, claimed.data, claimed.size)
+        if status < 0:
+            return status
+        if step.stamp_at != NULL:
+            put_u64(step.stamp_at, step.stamp)
+        status = engine._append_locked(step.payload, step.size, step.stamp, &step.end_lsn)
+        if status < 0:
+            return status
+        if own != NULL and step.ends_claims:
+            unlist_claims(engine, own)
+        if step.finishes:
+            unlist_claims(engine, step.held)
+        elif claimed is not None:
+            step.held.prepared_ts = step.stamp if step.prepares else 0
+            list_claims(engine, step.held)
+        if engine.quorum == NULL and engine.durability == DURABILITY_COMMIT:
+            add_u32(&engine.finishing, 1)
+        return 0
+
+    def append(self, bytes entry not None, uint64_t above, bint may_block, Checks checks=None, *, bint is_stamped=False,
+               Checks fence=None, Engine root=None, Checks root_checks=None, Holding holding=None, Checks claimed=None,
+               bint prepares=False, bint finishes=False, bint ends_claims=True):
+        """Appends an entry with a stamp above `above`, and returns that; see the stub."""
+        cdef Engine engine = self.engine
+        cdef bint has_values = has_large_values(engine, entry)
+        cdef const char *data = entry
+        cdef size_t size = len(entry)
+        cdef Buffer local = Buffer(NULL, 0, 0)
+        cdef Operation first
+        cdef uint64_t one = 1
+        cdef uint32_t turn
+        cdef Step step
+        cdef int status
+        if (holding is None and (claimed is not None or finishes)) or (root is None and root_checks is not None):
+            raise TypeError("claims need a holding, and reads of the root its engine")
+        checked(BUSY if has_values and not may_block else 0)
+        memset(&step, 0, sizeof(Step))
+        step.above, step.may_block = above, may_block
+        step.prepares, step.finishes, step.ends_claims = prepares, finishes, ends_claims
+        if holding is not None:
+            step.held = holding.claims
+        turn = engine.begin_values()
+        try:
+            if has_values:
+                with nogil:
+                    status = engine.check_usable() or entry_localise(engine, 0, data, size, &local, &has_values)
+                    if status == 0 and engine.durability == DURABILITY_COMMIT:
+                        status = value_log_sync(engine.values)
+            else:
+                status = entry_localise(engine, 0, data, size, &local, &has_values)
+            checked(status)
+            step.payload, step.size = local.data + ENTRY_HEADER_BYTES, local.size - ENTRY_HEADER_BYTES
+            if is_stamped:
+                if operation_get(step.payload, step.payload + step.size, &first) == NULL or (
+                        first.kind != KIND_PUT or first.value_size < sizeof(uint64_t)):
+                    raise ValueError("the entry has no place for its stamp")
+                step.stamp_at = <char *> first.value
+            if may_block:
+                with nogil:
+                    engine.pay_delay()
+                    mutex_lock(&engine.commit_mutex)
+                    status = self.append_locked(engine, &step, checks, fence, root, root_checks, claimed)
+                    mutex_unlock(&engine.commit_mutex)
+            else:
+                lock(engine)
+                status = self.append_locked(engine, &step, checks, fence, root, root_checks, claimed)
+                mutex_unlock(&engine.commit_mutex)
+        finally:
+            engine.end_values(turn)
+            buffer_free(&local)
+        if status == CONFLICT and error_detail().offset == PREPARED:
+            error_detail().offset = <uint64_t> NO_OFFSET    # there is nobody to wait for
+        checked(status)
+        if engine.quorum != NULL:
+            if engine.quorum.wake_fd >= 0 and add_u32(&engine.quorum.is_awake, 1) == 0:
+                write(engine.quorum.wake_fd, &one, sizeof(one))
+        elif engine.durability == DURABILITY_COMMIT:
+            with nogil:
+                status = engine.finish_commit(step.stamp, step.end_lsn)
+            checked(status)
+        return step.stamp

@@ -1,0 +1,195 @@
+"""Which tree a key of a spread table lies in, and batches divided by group.
+
+    key      t | id | column 1 | column 2 | column 3 ...
+    rule               skip       hash       (the rest does not count)
+
+A rule has three bytes for each key column up to the last that is hashed: its kind, its flags, and its place among the
+hashed columns, from 1; 0 if it is skipped. The hash is over those columns in their ascending form, so a row meets its
+index entries, and a customer its orders. Bytes that are no such key are hashed whole.
+"""
+cimport cython
+from cpython.bytes cimport PyBytes_FromStringAndSize
+from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.stddef cimport size_t
+from libc.string cimport memcmp
+
+from ..storage.batch cimport Operation, operation_get, operation_put, operation_size
+from ..storage.block cimport KIND_RANGE_DELETE
+from ..storage.hashing cimport key_hash, slot_of_hash
+from ..storage.spread cimport AREA_BYTES, PLACED_PREFIX, SLOTS_PER_TREE, TABLES_PREFIX, TREE_COUNT, id_of
+from ..storage.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, fail, raise_status
+from ..values.key_tuple cimport KEY_NULL_FIRST, KEY_NULL_LAST, KeyColumn, key_read
+from ..values.scalars cimport VALUE_ANY, VALUE_BOOL, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
+
+cdef enum:
+    MAX_COLUMNS = 128
+    STACK_BYTES = 256
+    IN_ROOT = TREE_COUNT             # beside the numbers of the groups
+    DESCENDING = 1                   # flags of a column
+    NULLS_FIRST = 2
+    MEMTABLE_ENTRY_BYTES = 96        # the most that a write takes there beside its key and value
+
+
+cdef inline int checked(int status) except -1:
+    return raise_status(status) if status < 0 else 0
+
+
+@cython.final
+cdef class Rule:
+    """The rule of one table or index. CorruptionError: `data` is none."""
+    cdef KeyColumn columns[MAX_COLUMNS]
+    cdef uint32_t hashed[MAX_COLUMNS]        # positions of columns, in the order of hashing
+    cdef uint32_t count, hashed_count
+
+    def __cinit__(self, bytes data not None):
+        cdef list places = [place for place in data[2::3] if place]
+        cdef uint32_t i
+        if (len(data) % 3 or len(data) > 3 * MAX_COLUMNS or not places
+                or sorted(places) != list(range(1, len(places) + 1))
+                or not VALUE_BOOL <= min(data[::3]) <= max(data[::3]) <= VALUE_ANY):
+            checked(fail(CORRUPTION, "the rule of a spread table cannot be read", NULL, <uint64_t> NO_OFFSET))
+        self.count, self.hashed_count = len(data) // 3, len(places)
+        for i in range(self.count):
+            self.columns[i].kind = <uint8_t> data[3 * i]
+            self.columns[i].mask = 0xFF if data[3 * i + 1] & DESCENDING else 0
+            self.columns[i].null_byte = KEY_NULL_FIRST if data[3 * i + 1] & NULLS_FIRST else KEY_NULL_LAST
+            if data[3 * i + 2]:
+                self.hashed[<uint8_t> data[3 * i + 2] - 1] = i
+
+    cdef Py_ssize_t measure(self, const char *key, size_t size, uint32_t *slot) except -1:
+        """Finds the key's slot, and returns how many of its bytes decide it; 0 if they are not all there. The slot is
+        odd, since 0 stands for one that was not computed."""
+        cdef const char *edges[MAX_COLUMNS + 1]
+        cdef char storage[STACK_BYTES]
+        cdef Buffer value, ends
+        cdef size_t before, at
+        cdef uint32_t i, column
+        cdef int status = 0
+        buffer_init(&value, storage, STACK_BYTES)
+        buffer_init(&ends, NULL, 0)
+        try:
+            edges[0] = key + AREA_BYTES
+            for i in range(self.count):
+                value.size, edges[i + 1] = 0, edges[i]
+                status = key_read(&self.columns[i], &edges[i + 1], key + size, &value, &ends)
+                if status == NO_MEMORY:
+                    raise_status(status)
+                if status < 0:
+                    slot[0] = slot_of_hash(key_hash(key + AREA_BYTES, size - AREA_BYTES)) | 1
+                    return 0
+            value.size = 0
+            for i in range(self.hashed_count):
+                column, before = self.hashed[i], value.size
+                checked(buffer_append(&value, edges[column], edges[column + 1] - edges[column]))
+                for at in range(before, value.size if self.columns[column].mask else 0):
+                    value.data[at] = ~value.data[at]
+            slot[0] = slot_of_hash(key_hash(value.data, value.size)) | 1
+            return edges[self.count] - key
+        finally:
+            buffer_free(&value)
+            buffer_free(&ends)
+
+    def tree_of(self, bytes key not None):
+        """The tree of an internal key."""
+        cdef uint32_t slot
+        if len(key) < AREA_BYTES:
+            raise ValueError("the key has no id")
+        self.measure(key, len(key), &slot)
+        return slot // SLOTS_PER_TREE
+
+    def tree_of_range(self, bytes start not None, bytes stop not None):
+        """The tree that has all keys of [start, stop), if the bounds agree in the hashed columns; else -1."""
+        cdef uint32_t slot
+        cdef Py_ssize_t size = self.measure(start, len(start), &slot) if len(start) >= AREA_BYTES else 0
+        cdef bytes shared = start[:size].rstrip(b"\xff")
+        if size and stop <= shared[:len(shared) - 1] + bytes((shared[len(shared) - 1] + 1,)):
+            return slot // SLOTS_PER_TREE
+        return -1
+
+
+def rule_bytes(columns):
+    """The stored form of a rule: (kind, is descending, NULLs are first, place among the hashed columns or 0) for each
+    column of the key."""
+    cdef list needed = list(columns)
+    while needed and not needed[len(needed) - 1][3]:
+        needed.pop()
+    return b"".join([bytes((kind, DESCENDING * is_descending | NULLS_FIRST * nulls_first, place))
+                     for kind, is_descending, nulls_first, place in needed])
+
+
+cdef struct Share:                   # of one group
+    Buffer operations
+    uint32_t trees
+    size_t count
+
+
+cdef int add_operation(Share *share, const Operation *operation) except -1:
+    checked(buffer_reserve(&share.operations, operation_size(operation.key_size, operation.value_size)))
+    share.operations.size = operation_put(
+        share.operations.data + share.operations.size, operation.kind, operation.slot, operation.key,
+        operation.key_size, operation.value, operation.value_size) - share.operations.data
+    share.count += 1
+    return 0
+
+
+cdef int add_range(Share *shares, const Operation *operation, uint64_t trees, const uint8_t *owners) except -1:
+    cdef uint64_t served = 0
+    cdef uint32_t tree, group
+    for tree in range(TREE_COUNT + 1):
+        if trees >> tree & 1:
+            group = owners[tree] if tree < TREE_COUNT else <uint32_t> IN_ROOT
+            shares[group].trees |= <uint32_t> (<uint64_t> 1 << tree)
+            if not served >> group & 1:
+                served |= <uint64_t> 1 << group
+                add_operation(&shares[group], operation)
+    return 0
+
+
+def divide(bytes batch not None, bytes owners not None, rule_of, trees_of_range):
+    """{group: (its operations, a bit for each of its trees that they touch, their bytes in a memtable)}; -1 is the
+    root. `owners`: the group of each tree, or empty. rule_of(id): a Rule, or None for the root. trees_of_range(start,
+    stop): a bit for each tree, and the next one for the root."""
+    cdef Share shares[TREE_COUNT + 1]
+    cdef const char *p = batch
+    cdef const char *end = p + len(batch)
+    cdef const char *area = NULL
+    cdef const uint8_t *groups = owners
+    cdef Operation operation
+    cdef Rule rule = None
+    cdef uint32_t group, tree
+    cdef bint is_placed
+    if owners and (len(owners) != TREE_COUNT or max(owners) >= TREE_COUNT):
+        raise ValueError("each tree must have a group")
+    for group in range(TREE_COUNT + 1):
+        buffer_init(&shares[group].operations, NULL, 0)
+        shares[group].trees = shares[group].count = 0
+    try:
+        while p != end:
+            p = operation_get(p, end, &operation)
+            if p == NULL or operation.key_size == 0:
+                checked(fail(INVALID, "malformed batch", NULL, <uint64_t> NO_OFFSET))
+            if operation.kind == KIND_RANGE_DELETE and owners:
+                add_range(shares, &operation, trees_of_range(operation.key[:operation.key_size],
+                                                             operation.value[:operation.value_size]), groups)
+                continue
+            is_placed = False
+            if owners and operation.key[0] == <char> PLACED_PREFIX:
+                is_placed = True
+                operation.slot = <uint8_t> operation.key[operation.key_size - 1] % TREE_COUNT * SLOTS_PER_TREE | 1
+            elif owners and operation.key[0] == <char> TABLES_PREFIX and operation.key_size >= AREA_BYTES:
+                if area == NULL or memcmp(area, operation.key, AREA_BYTES):
+                    area, rule = operation.key, rule_of(id_of(operation.key))
+                is_placed = rule is not None
+                if is_placed:
+                    rule.measure(operation.key, operation.key_size, &operation.slot)
+            tree = operation.slot // SLOTS_PER_TREE
+            group = groups[tree] if is_placed else <uint32_t> IN_ROOT
+            shares[group].trees |= <uint32_t> is_placed << tree
+            add_operation(&shares[group], &operation)
+        return {-1 if group == IN_ROOT else <int> group: (
+            PyBytes_FromStringAndSize(shares[group].operations.data, shares[group].operations.size),
+            shares[group].trees, shares[group].operations.size + shares[group].count * MEMTABLE_ENTRY_BYTES)
+            for group in range(TREE_COUNT + 1) if shares[group].count}
+    finally:
+        for group in range(TREE_COUNT + 1):
+            buffer_free(&shares[group].operations)

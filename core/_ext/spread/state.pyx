@@ -1,0 +1,92 @@
+"""What an engine knows of spread tables (spread.pxd), for core/storage/spread/."""
+from libc.stdint cimport uint64_t
+from libc.stddef cimport size_t
+from libc.string cimport memset
+
+from ..storage.engine cimport Engine
+from ..storage.platform cimport load_u64, mutex_lock, mutex_unlock
+from ..storage.spread cimport (CLAIMS_LOST, MUST_WAIT, NEEDS_TICK, ROOM_SIZE, RULED_BITS, Spread, may_have_rule,
+                               note_rule)
+from ..storage.status cimport BUSY, CONFLICT, NO_OFFSET, fail
+
+ROOM = ROOM_SIZE
+STATUSES = {"busy": BUSY, "must wait": MUST_WAIT, "needs tick": NEEDS_TICK, "claims lost": CLAIMS_LOST}
+
+
+def set_routing(Engine engine not None, routing):
+    """Sets the engine's routing; there is no way back."""
+    if routing is None:
+        raise TypeError("a routing is needed")
+    engine.routing, engine.has_router = routing, True
+
+
+def set_rules(Engine engine not None, list keys not None, changes=None):
+    """Tells the engine the keys of all rules. With `changes` from rules_state(), it forgets all others, unless a rule
+    has changed since."""
+    cdef Spread *spread = <Spread *> engine.spread
+    cdef Spread found
+    cdef bint is_all = changes is not None
+    cdef uint64_t expected = changes or 0
+    cdef size_t i
+    cdef bytes key
+    memset(&found, 0, sizeof(Spread))
+    for key in keys:
+        note_rule(&found, key, len(key), 0)
+    with nogil:
+        mutex_lock(&engine.commit_mutex)
+        if is_all and spread.rule_changes == expected and spread.rules_ts <= load_u64(&engine.visible_ts):
+            for i in range(RULED_BITS >> 3):
+                spread.ruled[i] = found.ruled[i]
+            engine.has_rules = found.rule_changes != 0
+        elif not is_all and found.rule_changes:
+            for i in range(RULED_BITS >> 3):
+                spread.ruled[i] |= found.ruled[i]
+            note_rule(spread, "", 0, engine.last_ts)
+            engine.has_rules = True
+        mutex_unlock(&engine.commit_mutex)
+
+
+def rules_state(Engine engine not None):
+    """(a timestamp since which no rule has changed, a number that grows with each change)"""
+    cdef Spread *spread = <Spread *> engine.spread
+    cdef uint64_t changes = load_u64(&spread.rule_changes)
+    return load_u64(&spread.rules_ts), changes
+
+
+def may_be_ruled(Engine engine not None, unsigned int number):
+    """False if the table or index with this id has never had a rule."""
+    return may_have_rule(<Spread *> engine.spread, number) != 0
+
+
+def leads(Engine engine not None):
+    """Whether the engine takes commits: it leads, or is not replicated."""
+    return engine.quorum == NULL or load_u64(&engine.quorum.term) != 0
+
+
+def newest_snapshot(Engine engine not None):
+    """No snapshot that this engine has given out is newer."""
+    return max(load_u64(&engine.visible_ts), load_u64(&(<Spread *> engine.spread).known_ts))
+
+
+def oldest_snapshot(Engine engine not None):
+    """The oldest snapshot that is open in this engine; 0: none is."""
+    cdef uint64_t oldest = 0
+    cdef size_t i
+    mutex_lock(&engine.snapshot_mutex)
+    for i in range(engine.snapshot_count):
+        oldest = min(oldest or engine.snapshots[i], engine.snapshots[i])
+    mutex_unlock(&engine.snapshot_mutex)
+    return oldest
+
+
+def keep_versions(Engine engine not None, uint64_t timestamp):
+    """Makes compactions keep what snapshots from `timestamp` on need, as far as it is still there; 0: no longer."""
+    mutex_lock(&engine.snapshot_mutex)
+    (<Spread *> engine.spread).kept_ts = timestamp
+    mutex_unlock(&engine.snapshot_mutex)
+
+
+def note_conflict(str message not None, uint64_t holder):
+    """Sets the message and the holder (0: none) of the conflict that this thread's commit is about to raise."""
+    cdef bytes text = message.encode()
+    fail(CONFLICT, text, NULL, holder or <uint64_t> NO_OFFSET)

@@ -1,0 +1,1 @@
+"""Where the engine leaves for other nodes; it has no Python interface."""

@@ -1,0 +1,86 @@
+# What an engine knows of spread tables (core/storage/spread/). It lies behind the pointer `Engine.spread`.
+#
+#   the root    rules     rows `h | id`: which tables and indexes lie in groups, and by which columns
+#               stamps    from the clock, and never within a room that a tick has reserved
+#   a group     stamps    within the room of its newest tick, in its own lane: stamp / 2 mod 32 = its number
+from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.stddef cimport size_t
+
+from .platform cimport commit_clock
+
+cdef enum:
+    TREE_COUNT = 32
+    SLOTS_PER_TREE = 2048
+    ROOM_SIZE = 64 << 8              # 64 microseconds, in timestamps
+    RULED_BITS = 1024
+    AREA_BYTES = 5                   # the prefix that all keys of one table or index share: keyspace and id
+
+cdef enum:                           # keyspaces
+    RULES_PREFIX = 0x68              # h: in the root
+    LATE_PREFIX = 0x6C               # l: late.pxd
+    PLACED_PREFIX = 0x73             # s: a key's last byte is its tree
+    TABLES_PREFIX = 0x74             # t: a key's tree follows from the rule of its id
+
+cdef enum:                           # statuses beside those of status.pxd
+    RAISED = -30                     # the router has raised an exception: routed.pyx keeps it
+    MUST_WAIT = -31                  # for a prepared transaction to finish, or for an entry to gain its majority
+    NEEDS_TICK = -32                 # a group has no room for the next stamp
+    CLAIMS_LOST = -33                # the claims of a transaction ended with their leader's term
+
+cdef struct Spread:
+    # written under the commit lock
+    uint64_t floor_ts                # the next stamp is at least this
+    uint64_t limit_ts                # a group's stamps are below this
+    bint is_group
+    uint32_t lane
+    uint8_t ruled[RULED_BITS >> 3]   # bit id mod RULED_BITS: such an id may have a rule
+    uint64_t rules_ts                # no rule has changed since
+    uint64_t rule_changes
+    # written under the snapshot lock
+    uint64_t known_ts                # the newest snapshot from the router; it may be above visible_ts
+    uint64_t kept_ts                 # snapshots on other nodes need the versions from here on; 0: none do
+
+# The timestamp for the commit after `last_ts`; 0: there is no room for it.
+cdef inline uint64_t next_stamp(const Spread *spread, uint64_t last_ts) noexcept nogil:
+    cdef uint64_t ts = max(last_ts + 2, spread.floor_ts)
+    cdef uint64_t now
+    if not spread.is_group:
+        now = commit_clock()
+        return max(ts, now)
+    ts += 2 * ((spread.lane - (ts >> 1)) & (TREE_COUNT - 1))
+    return ts if ts < spread.limit_ts else 0
+
+# Of a key that has at least AREA_BYTES.
+cdef inline uint32_t id_of(const char *key) noexcept nogil:
+    cdef const uint8_t *p = <const uint8_t *> key
+    return <uint32_t> p[1] << 24 | <uint32_t> p[2] << 16 | <uint32_t> p[3] << 8 | p[4]
+
+cdef inline void note_rule(Spread *spread, const char *key, size_t key_size, uint64_t ts) noexcept nogil:
+    if key_size >= AREA_BYTES:
+        spread.ruled[id_of(key) % RULED_BITS >> 3] |= 1 << (id_of(key) & 7)
+    spread.rules_ts = max(spread.rules_ts, ts)
+    spread.rule_changes += 1
+
+cdef inline bint may_have_rule(const Spread *spread, uint32_t number) noexcept nogil:
+    return spread.ruled[number % RULED_BITS >> 3] >> (number & 7) & 1
+
+# False if the key certainly lies in the root.
+cdef inline bint may_be_spread(const Spread *spread, const char *key, size_t key_size) noexcept nogil:
+    if key[0] == <char> TABLES_PREFIX:
+        return key_size >= AREA_BYTES and may_have_rule(spread, id_of(key))
+    return key[0] == <char> PLACED_PREFIX
+
+# False if all of [start, stop), a range within one keyspace, certainly lies in the root.
+cdef inline bint may_reach_groups(const Spread *spread, const char *start, size_t start_size, const char *stop,
+                                  size_t stop_size) noexcept nogil:
+    cdef uint32_t number, last
+    if start[0] != <char> TABLES_PREFIX:
+        return start[0] == <char> PLACED_PREFIX
+    if stop == NULL or min(start_size, stop_size) < AREA_BYTES or stop[0] != start[0]:
+        return True
+    number, last = id_of(start), id_of(stop)
+    if stop_size == AREA_BYTES and last > number:
+        last -= 1
+    while number < last and number - id_of(start) < RULED_BITS and not may_have_rule(spread, number):
+        number += 1
+    return may_have_rule(spread, number)

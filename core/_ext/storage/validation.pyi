@@ -1,0 +1,1 @@
+"""Validation of a transaction against newer versions and claims; it has no Python interface."""

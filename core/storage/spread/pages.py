@@ -1,0 +1,77 @@
+"""A scan of a spread table: each group's rows come page by page, and the engine merges them."""
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+
+from phantomdb.core._ext.spread.batches import encode_range
+from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.storage.spread.messages import Read, decode_page, encode_request
+from phantomdb.core.storage.spread.router import TREE_COUNT, Router, TreesMoved
+
+FIRST_ROWS = 256                     # of each group's first page, unless the scan has a limit
+MOST_ROWS = 8192
+GROWTH = 4
+
+
+def groups_of(trees: int, owners: bytes) -> dict[int, int]:
+    """{group: its bits of `trees`}"""
+    if trees & trees - 1 == 0:
+        return {owners[trees.bit_length() - 1]: trees} if trees else {}
+    groups: dict[int, int] = {}
+    for tree in range(TREE_COUNT):
+        if trees >> tree & 1:
+            groups[owners[tree]] = groups.get(owners[tree], 0) | 1 << tree
+    return groups
+
+
+class _Source:
+    __slots__ = ("edge", "group", "pages", "trees")
+
+    def __init__(self, group: int, trees: int, edge: bytes) -> None:
+        self.group, self.trees = group, trees
+        self.edge: bytes | None = edge                       # the bound that has moved; None: all rows have come
+        self.pages: deque[bytes] = deque()
+
+
+class Pages:
+    """The pages of one scan. When one group's are used up, all groups that have none in reserve are asked: hashed keys
+    run out everywhere at about the same time, so one trip serves all."""
+
+    def __init__(self, router: Router, trees: int, start: bytes, stop: bytes, is_reverse: bool, limit: int | None,
+                 snapshot: int) -> None:
+        self._router, self._snapshot = router, snapshot
+        self._start, self._stop, self._is_reverse = start, stop, is_reverse
+        self._sources = [_Source(group, own, stop if is_reverse else start)
+                         for group, own in groups_of(trees, router.owners()).items()]
+        self._rows = FIRST_ROWS
+        if limit is not None:                                # a group's share, and as much again for chance
+            self._rows = max(1, min(limit, 2 * limit // len(self._sources) + 16, MOST_ROWS))
+
+    def fetchers(self) -> list[Callable[[], bytes]]:
+        """For each group, what returns its next page; an empty one at the end."""
+        return [partial(self._next_page, source) for source in self._sources]
+
+    def _next_page(self, source: _Source) -> bytes:
+        while not source.pages and source.edge is not None:
+            self._fetch([other for other in self._sources if not other.pages and other.edge is not None])
+        return source.pages.popleft() if source.pages else b""
+
+    def _fetch(self, sources: list[_Source]) -> None:
+        try:
+            answers = self._router.read([(source.group, self._request(source)) for source in sources])
+        except TreesMoved:
+            raise RetryableConflict("a group was split while the statement read it; run it again") from None
+        self._rows = min(GROWTH * self._rows, MOST_ROWS)
+        for source, answer in zip(sources, answers, strict=True):
+            rows, last_key = decode_page(answer)
+            source.edge = last_key if last_key is None or self._is_reverse else last_key + b"\0"
+            if rows:
+                source.pages.append(rows)
+
+    def _request(self, source: _Source) -> bytes:
+        assert source.edge is not None
+        kind, bounds = ((Read.PAGE_BACKWARDS, (self._start, source.edge)) if self._is_reverse
+                        else (Read.PAGE, (source.edge, self._stop)))
+        return encode_request(kind, source.trees, self._snapshot, self._rows, encode_range(*bounds))

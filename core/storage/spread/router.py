@@ -1,0 +1,88 @@
+"""What the storage needs of a cluster to spread tables: cluster/transactions/ provides it, and phantomdb/testing/."""
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final, Protocol
+
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.spread.state import STATUSES
+from phantomdb.core._ext.storage.status import register_exception
+
+ROOT: Final = -1                     # beside the groups, each of which has the number of its first tree
+TREE_COUNT: Final = 32
+ALL_TREES: Final = (1 << TREE_COUNT) - 1
+
+
+@dataclass(frozen=True, slots=True)
+class Work:
+    """A transaction, or one of its statements, divided by group. A part is bytes for that group's Participant.
+
+    A transaction with claims (`holder`) has a part wherever it holds some, and is not validated again: each group
+    only checks that its claims are still there.
+
+    A large transaction has `pieces`. Each mapping goes to Participant.stage() of its groups, ROOT included, and is
+    answered before the next is sent. Then `parts` are prepared and committed as usual, with ROOT as the anchor. Every
+    group that got a piece must be finished, ROOT too."""
+
+    snapshot: int
+    parts: Mapping[int, bytes]       # by group, or ROOT
+    written: tuple[int, ...]         # the groups whose parts have writes, ascending: one of them is the anchor
+    holder: int = 0                  # its number at "read committed"
+    pieces: Iterator[Mapping[int, bytes]] | None = None
+
+
+class Router(Protocol):
+    """Any thread calls it, outside the engine's locks. Its exceptions reach the program, except TreesMoved."""
+
+    def owners(self) -> bytes:
+        """The group of each tree, as this node's replica of the root has them; empty while there are no groups."""
+
+    def now(self) -> int:
+        """A timestamp for a snapshot that begins: this node's replica of the root is complete up to it, and it is not
+        older than this thread's last commit or conflict. The engine takes its visible timestamp if that is newer. It is
+        called for each snapshot, unless this node leads the root and nothing is spread."""
+
+    def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
+        """What Participant.read() answers to each (group or ROOT, request) at its leader, under its lease. All are
+        asked at once."""
+
+    def settle(self, work: Work) -> int:
+        """Participant.settle() for each part, in ascending order of groups; the first result that is not 0, or 0."""
+
+    def commit(self, work: Work) -> int:
+        """Commits, and returns the timestamp. RetryableConflict: it is certainly not committed."""
+
+    def release(self, holder: int, groups: Sequence[int]) -> None:
+        """Participant.release() in these groups, at the end of a transaction. It neither blocks nor raises."""
+
+
+class NotNow(Exception):
+    """A Participant has done nothing. These never reach a program."""
+
+    def __init__(self, message: str = "", **_detail: object) -> None:
+        super().__init__(message)
+
+
+class WouldBlock(NotNow):
+    """The call needs the disk or much time: repeat it with `may_block`, in a thread."""
+
+
+class MustWait(NotNow):
+    """Repeat the call after a finish in this group, or when more of its entries have a majority."""
+
+
+class NeedsTick(NotNow):
+    """Repeat the call after adopt() of a newer tick."""
+
+
+class TreesMoved(NotNow):
+    """The group does not have these trees. The Router raises it once owners() is newer; the work is divided again."""
+
+
+class ClaimsLost(NotNow):
+    """The transaction's claims have ended with their leader's term."""
+
+
+for _name, _class in {"busy": WouldBlock, "must wait": MustWait, "needs tick": NeedsTick,
+                      "claims lost": ClaimsLost}.items():
+    register_exception(STATUSES[_name], _class)

@@ -1,0 +1,149 @@
+"""Groups without a cluster: plain stores in one process behind a Router, so that any test can run over spread tables.
+
+    db = phantomdb.open(folder)
+    groups = LocalGroups(db.store, 4)
+
+It follows the protocol of a cluster (ticks, prepare, commit at the anchor, finish), but nothing fails and no message
+is sent. The groups' folders lie in the root's.
+"""
+from __future__ import annotations
+
+import itertools
+import os
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from typing import TypeVar
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core._ext.spread.state import ROOM, keep_versions, oldest_snapshot
+from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.storage.spread.participant import Participant
+from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, TREE_COUNT, MustWait, NeedsTick, Work
+from phantomdb.core.storage.spread.routing import attach
+from phantomdb.core.storage.store import LocalStore
+
+T = TypeVar("T")
+FOLDER = "groups"
+NO_BOUND = 1 << 63
+WAIT_S = 120.0
+PAUSE_S = 0.0002
+
+
+class LocalGroups:
+    """`count` groups, a power of two, for the root `store`. `requests` counts what a cluster would send, by kind."""
+
+    def __init__(self, store: LocalStore, count: int = 2) -> None:
+        size = TREE_COUNT // count
+        self.requests: Counter[str] = Counter()
+        self._owners = bytes(tree - tree % size for tree in range(TREE_COUNT))
+        self._control, self._root = store.control, store.engine
+        self._mutex = threading.Lock()                       # guards the ticks
+        self._numbers = itertools.count()
+        self._run = os.urandom(8)
+        options = replace(store.options, partitions=TREE_COUNT, memtable_bytes=size * count * (4 << 20),
+                          log_segment_bytes=1 << 20)
+        if not store.file_system.exists(store.path(FOLDER)):
+            store.file_system.make_dir(store.path(FOLDER))
+        self.stores = {group: LocalStore(store.path(f"{FOLDER}/{group}"), options)
+                       for group in range(0, TREE_COUNT, size)}
+        newest = max(group.engine.visible_timestamp for group in self.stores.values())
+        self.participants = {ROOT: Participant(store, ROOT, newest)}
+        self._now = 0
+        tick = self._tick()
+        for group, its_store in self.stores.items():
+            self.participants[group] = Participant(its_store, group, tick, ALL_TREES >> TREE_COUNT - size << group)
+        self._recover()
+        self.routing = attach(store, self)
+        self.routing.piece_bytes = min(self.routing.piece_bytes, 1 << 20)
+
+    def close(self) -> None:
+        for store in self.stores.values():
+            store.close()
+
+    def _recover(self) -> None:
+        for group, participant in self.participants.items():
+            for transaction, prepared in list(participant.prepared.items()):
+                anchor = self.participants[prepared.anchor]
+                commit_ts, _ = self._call(anchor, partial(anchor.resolve, transaction, prepared.stamp, True))
+                self._finish([group], transaction, commit_ts)
+
+    def _tick(self) -> int:
+        with self._mutex:
+            tick, index = self.participants[ROOT].reserve_room(NO_BOUND)
+            assert index is not None
+            self._control.wait_until_settled(index, round(WAIT_S * 1000))
+            oldest = oldest_snapshot(self._root) or self._now or tick
+            for store in self.stores.values():
+                keep_versions(store.engine, oldest)
+            self._now = tick + ROOM - 2
+        return tick
+
+    def _call(self, participant: Participant, call: Callable[[], T]) -> T:
+        deadline = time.monotonic() + WAIT_S
+        while True:
+            try:
+                return call()
+            except NeedsTick:
+                participant.adopt(self._tick())
+            except MustWait:
+                if time.monotonic() > deadline:
+                    raise RetryableConflict("a prepared transaction does not end") from None
+                time.sleep(PAUSE_S)
+
+    def _ask(self, kind: str, group: int, call: Callable[[Participant], T]) -> T:
+        self.requests[kind] += 1
+        participant = self.participants[group]
+        return self._call(participant, partial(call, participant))
+
+    # ---------------------------------------------------------------- the Router
+
+    def owners(self) -> bytes:
+        return self._owners
+
+    def now(self) -> int:
+        return self._now
+
+    def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
+        self.requests["trip"] += 1
+        return [self._ask("read", group, partial(Participant.read, request=request, may_block=True))
+                for group, request in requests]
+
+    def settle(self, work: Work) -> int:
+        outcomes = (self._ask("settle", group, partial(Participant.settle, data=part, may_block=True))
+                    for group, part in sorted(work.parts.items()))
+        return next(filter(None, outcomes), 0)
+
+    def release(self, holder: int, groups: Sequence[int]) -> None:
+        for group in groups:
+            self.participants[group].release(holder)
+
+    def commit(self, work: Work) -> int:
+        transaction, anchor = self._run + b"%d" % next(self._numbers), work.written[0]
+        asked: set[int] = set()
+        commit_ts = 0
+        try:
+            for piece in work.pieces or ():
+                asked.update(piece)
+                for group, part in piece.items():
+                    self._ask("stage", group, partial(Participant.stage, transaction=transaction, anchor=anchor,
+                                                      data=part, may_block=True))
+            others = [group for group in work.parts if group not in (anchor, ROOT)]
+            asked.update(others)
+            stamps = [self._ask("prepare", group, partial(Participant.prepare, transaction=transaction, anchor=anchor,
+                                                          data=work.parts[group], may_block=True)) for group in others]
+            root = (self._root, work.parts[ROOT]) if anchor != ROOT and ROOT in work.parts else None
+            commit_ts = self._ask("commit", anchor, partial(
+                Participant.commit, data=work.parts[anchor], above=max(stamps, default=0),
+                transaction=transaction if asked else None, root=root, may_block=True))
+        finally:
+            self._finish(asked, transaction, commit_ts)
+        return commit_ts
+
+    def _finish(self, groups: Iterable[int], transaction: bytes, commit_ts: int) -> None:
+        for group in groups:
+            while transaction in self.participants[group].prepared:
+                self._ask("finish", group, partial(Participant.finish, transaction=transaction, commit_ts=commit_ts,
+                                                   may_block=True))
