@@ -218,6 +218,10 @@ class Database(Resource):
         result = self.store.stats()
         upkeep = self._instance.parts().get("upkeep")
         result.update(NO_UPKEEP if upkeep is None else upkeep.figures())
+        if "copies" in self._instance.parts() or self.store.has_column_copies:
+            result.update(self.queries.copies.figures())
+        else:
+            result.update(column_copies=[], column_copy_bytes=0, column_copies_made=0, column_copy_error=None)
         result.update(shortcuts=self._instance.shortcuts.are_on, slow_paths=dict(self._instance.shortcuts.counts))
         return result
 

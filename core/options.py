@@ -94,7 +94,8 @@ class Options(Declared):
         "time between removals of expired rows (they are invisible at once); 0 is never"))
     column_cache_bytes: int = _budget(number(
         512 * _MIB, 0, 64 * _TIB, "bytes",
-        "memory for columns of tables that queries over whole tables read, kept while the table does not change"))
+        "the most memory for column copies of small tables (those of large ones are files), within an eighth of"
+        " `query_memory_bytes`; 0 forbids all copies"))
     query_memory_bytes: int = _budget(number(
         1024 * _MIB, 16 * _MIB, 64 * _TIB, "bytes",
         "memory of all running queries for joins, sorts and groups together; beyond it they use temporary files"))

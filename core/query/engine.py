@@ -1,11 +1,12 @@
 """What all sessions of one database share to run statements: catalogs, sequences, layouts, upkeep,
-subscriptions, columns in memory, DuckDB.
+subscriptions, column copies, DuckDB.
 
     Database --- QueryEngine --< Session (session.py) --- at most one transaction at a time
 """
 from __future__ import annotations
 
 import contextlib
+import os
 import threading
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
@@ -16,12 +17,13 @@ from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.errors import DatabaseClosed
 from phantomdb.core.query.errors import UndefinedTable
+from phantomdb.core.storage.file_names import COLUMN_COPIES
 from phantomdb.core.tables.rows import TableStore
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.copies.keeper import ColumnCopies
     from phantomdb.core.query.planning.figures import FiguresCache
     from phantomdb.core.query.session_routines import CallingSession, DetachedRoutines
-    from phantomdb.core.query.vector.column_cache import ColumnCache
     from phantomdb.core.query.vector.executor import VectorExecutor
     from phantomdb.core.query.workspace import Workspace
     from phantomdb.core.shortcuts import Shortcuts
@@ -64,10 +66,17 @@ class QueryEngine:
         self._mutex = threading.Lock()
         self._shared: dict[Any, Any] = {}
         self._vector: VectorExecutor | None = None
-        self._columns: ColumnCache | None = None
         self._temporary: TemporaryFolder | None = None      # where statements spill
         if needs_upkeep(store.engine):
             _ = self.upkeep
+        if store.has_column_copies:
+            _ = self.copies
+
+    @_Part
+    def copies(self) -> ColumnCopies:
+        """Starts with the first scan of the vector executor, or at once if there are copies to keep valid."""
+        from phantomdb.core.query.copies.keeper import ColumnCopies
+        return ColumnCopies(self)
 
     @_Part
     def figures(self) -> FiguresCache:
@@ -116,14 +125,6 @@ class QueryEngine:
         return shared
 
     @property
-    def columns(self) -> ColumnCache:
-        with self._mutex:
-            if self._columns is None:
-                from phantomdb.core.query.vector.column_cache import ColumnCache
-                self._columns = ColumnCache(self.store.options.column_cache_bytes)
-            return self._columns
-
-    @property
     def workspace(self) -> Workspace:
         """The budget of one sort or grouping in a frontend: an eighth of the memory for queries."""
         from phantomdb.core.query.workspace import Workspace
@@ -148,8 +149,13 @@ class QueryEngine:
                 self._vector = VectorExecutor(
                     memory_limit_bytes=options.query_memory_bytes, temporary_bytes=options.query_temporary_bytes,
                     temporary_folder=None if self._temporary is None else self._temporary.name,
-                    thread_count=machine.processor_count())
+                    thread_count=machine.processor_count(), copy_folder=os.path.join(self.store.home, COLUMN_COPIES))
             return self._vector
+
+    @property
+    def temporary_folder(self) -> str | None:
+        """The folder of the vector executor, if it has one."""
+        return None if self._temporary is None else self._temporary.name
 
     def table_ids(self, names: Iterable[str]) -> list[int]:
         """The ids of tables of the database "main", each named "table" or "schema.table". UndefinedTable."""
@@ -169,6 +175,13 @@ class QueryEngine:
             self.live.close()
         if self.existing("upkeep") is not None:
             self.upkeep.stop()
+        if self.existing("copies") is not None:
+            self.copies.stop()
+        if self._vector is not None:
+            self._vector.stop()
+        self.tables.sequences.give_back()                    # first, so that the copies stand at the last commit
+        if self.existing("copies") is not None:
+            self.copies.close()
         with self._mutex:
             if self._vector is not None:
                 self._vector.close()
@@ -176,5 +189,3 @@ class QueryEngine:
             if self._temporary is not None:
                 self._temporary.cleanup()
                 self._temporary = None
-            self._columns = None
-        self.tables.sequences.give_back()

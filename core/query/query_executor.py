@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
     from phantomdb.core.query.rows.parts import NodeSummary
     from phantomdb.core.query.session_state import SessionState
-    from phantomdb.core.query.vector.sources import TransactionSource
+    from phantomdb.core.query.vector.sources import TransactionSource, Way
     from phantomdb.core.tables.rows import RowTransaction
 
 EXACT_COST = 5e6                         # the most that the row executor spends on numerics too wide for DuckDB
@@ -37,6 +37,7 @@ class Profile:
     row_count: int
     summary: NodeSummary | None
     vector: dict[str, Any] | None
+    ways: Sequence[Way] = ()                                 # of the vector executor's scans
 
     @property
     def vector_rows(self) -> int:
@@ -126,7 +127,7 @@ class QueryExecutor:
             profile = self.session.engine.vector.profile(prepared.query, parameters, source,
                                                          cancel=self.session.cancellation)
         assert self.profiles is not None
-        measured = Profile(query, 0, None, profile)
+        measured = Profile(query, 0, None, profile, source.ways)
         self.profiles.append(measured)
         return measured.vector_rows
 

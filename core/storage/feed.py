@@ -35,12 +35,12 @@ def watch(store: LocalStore, prefix: int, from_ts: int | None, timeout_s: float 
     return batches_of(open_feed(store, prefix, from_ts), timeout_s)
 
 
-def open_feed(store: LocalStore, prefix: int, from_ts: int | None) -> FeedCursor:
+def open_feed(store: LocalStore, prefix: int, from_ts: int | None, most_batch_bytes: int | None = None) -> FeedCursor:
     """A cursor before the first batch after `from_ts`, with the same meaning as in watch()."""
     store.check_usable()
     while True:
         complete_from_ts = store.log_complete_from_ts
-        cursor = FeedCursor(store.engine, prefix, from_ts, complete_from_ts, MOST_BATCH_BYTES)
+        cursor = FeedCursor(store.engine, prefix, from_ts, complete_from_ts, most_batch_bytes or MOST_BATCH_BYTES)
         if store.log_complete_from_ts == complete_from_ts:       # else needed segments may be gone
             return cursor
         cursor.close()

@@ -15,6 +15,7 @@ on top. Deleted pairs may then reappear, if a file that held them still existed,
 """
 from __future__ import annotations
 
+import contextlib
 import os
 import struct
 from collections.abc import Iterator
@@ -34,8 +35,8 @@ from phantomdb.core.errors import CorruptionError, NewerFormat, PhantomError, St
 from phantomdb.core.options import Options
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.checkpoint import copy_file, link_or_copy
-from phantomdb.core.storage.file_names import (CURRENT, FORMAT, LOCK, MANIFEST_NAME, OPTIONS, all_numbered, is_ours,
-                                               log_name, table_name, values_name)
+from phantomdb.core.storage.file_names import (COLUMN_COPIES, CURRENT, FORMAT, LOCK, MANIFEST_NAME, OPTIONS,
+                                               all_numbered, is_ours, log_name, table_name, values_name)
 from phantomdb.core.storage.manifest import Manifest, check_format, salvage_records, write_format
 from phantomdb.core.storage.salvage import DamagedTable, Entry, FileReport, Loss, RepairReport, Tombstone
 from phantomdb.core.storage.tree import Edit, TableMeta, Tree, ValueFileMeta, table_meta, table_properties
@@ -58,6 +59,9 @@ def repair(directory: str | os.PathLike[str], progress: Progress | None = None,
     require_database(files, directory)
     lock = files.lock(os.path.join(directory, LOCK))
     try:
+        if file_system is None and os.path.isdir(os.path.join(directory, COLUMN_COPIES)):
+            with contextlib.suppress(FileNotFoundError):     # column copies may have rows that are lost; they hold
+                os.utime(os.path.join(directory, FORMAT))    # only for the FORMAT file that they have seen
         return _Repair(files, directory, progress).run()
     finally:
         lock.release()

@@ -20,7 +20,7 @@ from phantomdb.core.storage import picker, stored_options
 from phantomdb.core.storage.background import Background
 from phantomdb.core.errors import (ClockWasAhead, PhantomError)
 from phantomdb.core.options import STORED, Options, StoredValue
-from phantomdb.core.storage.file_names import OPTIONS
+from phantomdb.core.storage.file_names import COLUMN_COPIES, OPTIONS
 from phantomdb.core.storage.stored_options import StoredOptions
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.storage.store_files import StoreFiles
@@ -121,6 +121,11 @@ class LocalStore(StoreFiles):
             self.drop_unused()
 
     # ---------------------------------------------------------------- what programs ask for
+
+    @property
+    def has_column_copies(self) -> bool:
+        """Whether the folder for them exists; the store itself never looks into it."""
+        return self.options.file_system is None and os.path.isdir(os.path.join(self.home, COLUMN_COPIES))
 
     def check_moment(self, timestamp: int) -> None:
         """ClockWasAhead: commits were stamped later than they happened, so the state at this time is uncertain."""

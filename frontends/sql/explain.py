@@ -111,7 +111,7 @@ def _statement(sql: BaseSqlSession, statement: plan.Statement, is_verbose: bool,
                ) -> tuple[ExplainedNode, bool]:
     """(what is shown, whether the row executor runs it)"""
     catalog, engine = sql.session.catalog, sql.session.engine
-    tree = Tree(catalog, engine.figures, is_verbose)
+    tree = Tree(catalog, engine.figures, is_verbose, engine.existing("copies"))
     if isinstance(statement, plan.Steps):                    # one after the other
         parts = [_statement(sql, part, is_verbose, profiles)[0]
                  for part in (*(step.statement for step in statement.before), statement.last)]
@@ -132,8 +132,8 @@ def _query(sql: BaseSqlSession, query: plan.Query, tree: Tree, profiles: Sequenc
            ) -> tuple[ExplainedNode, bool]:
     measured = next((profile for profile in profiles if profile.query is query), None)
     if measured is not None and measured.vector is not None:
-        return Operators(sql.session.executor.prepared.of(query, tree.catalog).query, tree.catalog).tree(
-            measured.vector), False
+        return Operators(sql.session.executor.prepared.of(query, tree.catalog).query, tree.catalog,
+                         measured.ways).tree(measured.vector), False
     if measured is not None and measured.summary is not None:
         return of_rows(measured.summary, is_measured=True), True
     prepared = sql.session.executor.prepared.of(query, tree.catalog)

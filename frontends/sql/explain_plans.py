@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core.catalog.catalog import Catalog
@@ -18,6 +18,11 @@ from phantomdb.core.query.planning.optimizer import conjuncts
 from phantomdb.core.query.planning.rewrite import outputs, walk
 from phantomdb.core.query.rows import parts as row_plan
 from phantomdb.frontends.sql.explain_expressions import printed, subqueries_in
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.copies.keeper import ColumnCopies
+    from phantomdb.core.query.vector.sources import Way
+
 
 @dataclass(slots=True)
 class ExplainedNode:
@@ -52,36 +57,56 @@ class Operators:
     """The tree of DuckDB's operators that ran `query`. DuckDB calls a column c12 or, by its position, #1, and does not
     know the tables: this class gives them their names."""
 
-    _NAMES = re.compile(r"'(?:[^']|'')*'|\b[cr]\d+\b|#\d+")
+    _NAMES = re.compile(r"'(?:[^']|'')*'|\b[crv]\d+\b|#\d+")
 
-    def __init__(self, query: plan.Query, catalog: Catalog) -> None:
+    def __init__(self, query: plan.Query, catalog: Catalog, ways: Sequence[Way]) -> None:
+        self.catalog, self.ways = catalog, ways
+        self._scanned: set[str] = set()                      # the copies that the profile names
         parts = list(walk(query))
         self.names = {f"c{part.id}": part.name for part in parts if isinstance(part, plan.Column) and part.name}
         self.names |= {f"r{index}": name for index, name in enumerate(query.names)}
-        self.tables = {f"c{item.column.id}": catalog.table(part.table).name
-                       for part in parts if isinstance(part, plan.Scan) for item in part.columns}
 
     def tree(self, profile: dict[str, Any]) -> ExplainedNode:
         operators = profile["operator"]
         while len(operators) == 1 and operators[0]["type"] in ("RESULT_COLLECTOR", "EXPLAIN_ANALYZE"):
             operators = operators[0]["children"]
         inputs = [self._shown(item) for item in operators]
-        return inputs[0] if len(inputs) == 1 else ExplainedNode("Result", {}, inputs)
+        root = inputs[0] if len(inputs) == 1 else ExplainedNode("Result", {}, inputs)
+        root.inputs += [ExplainedNode(f"Scan on {self.catalog.table(way.scan.table).name}",
+                                      {"Access": f"{way.text}, of which the statistics sufficed"}, actual_rows=0)
+                        for way in self.ways if way.stored is not None and way.stored.relation not in self._scanned]
+        return root
 
     def _shown(self, item: dict[str, Any]) -> ExplainedNode:
         children, details = item.get("children", ()), dict(item["extra_info"])
         name, estimated = item["type"].replace("_", " ").title().strip(), details.pop("Estimated Cardinality", None)
-        table = next((self.tables[column] for column in _columns(item) if column in self.tables), None)
-        if item["type"] == "TABLE_SCAN" and table is not None:
-            name = f"Scan on {table}"
-            details.pop("Function", None)
+        inputs = [self._shown(one) for one in children]
+        if item["type"] == "TABLE_SCAN" and (way := self._way(item)) is not None:
+            name = f"Scan on {self.catalog.table(way.scan.table).name}"
+            details = {"Access": way.text} | {key: value for key, value in details.items()
+                                              if key not in ("Function", "Table", "Type")}
         below = _columns(children[0]) if len(children) == 1 else []
-        texts = {key: self._named(", ".join(value) if isinstance(value, list) else str(value), below)
+        texts = {key: value if key == "Access" else self._named(
+                     ", ".join(value) if isinstance(value, list) else str(value), below)
                  for key, value in details.items() if value and not key.startswith("__")}
-        shown = ExplainedNode(name, texts, [self._shown(one) for one in children],
-                              None if estimated is None else float(estimated), int(item["intermediate_rows"]))
+        shown = ExplainedNode(name, texts, inputs, None if estimated is None else float(estimated),
+                              int(item["intermediate_rows"]))
         shown.time_ms = item["timing"] * 1000 + sum(one.time_ms for one in shown.inputs)
         return shown
+
+    def _way(self, item: dict[str, Any]) -> Way | None:
+        """The way of a scan. Each copy calls its columns v0, v1, ...: they get their names for the operators above."""
+        table = item["extra_info"].get("Table", "")
+        stored = [way for way in self.ways if way.stored is not None and way.stored.relation.split(".")[0] in table]
+        for way in stored:
+            assert way.stored is not None
+            self._scanned.add(way.stored.relation)
+            self.names |= {name: scanned.column.name or name
+                           for name, scanned in zip(way.stored.columns, way.scan.columns, strict=True)}
+        columns = set(_columns(item))
+        given = [way for way in self.ways if any(f"c{scanned.column.id}" in columns for scanned in way.scan.columns)]
+        counted = [way for way in self.ways if "x" in columns and not way.scan.columns and way.stored is None]
+        return next(iter(stored or given or counted), None)
 
     def _named(self, text: str, below: Sequence[str]) -> str:
         def name(match: re.Match[str]) -> str:
@@ -107,8 +132,9 @@ def _columns(item: dict[str, Any]) -> list[str]:
 class Tree:
     """The nodes of an optimized plan."""
 
-    def __init__(self, catalog: Catalog, figures: FiguresCache, is_verbose: bool) -> None:
-        self.catalog, self.figures, self.is_verbose = catalog, figures, is_verbose
+    def __init__(self, catalog: Catalog, figures: FiguresCache, is_verbose: bool, copies: ColumnCopies | None = None
+                 ) -> None:
+        self.catalog, self.figures, self.is_verbose, self.copies = catalog, figures, is_verbose, copies
 
     def node(self, node: plan.Node) -> ExplainedNode:
         shown = self.shown(node)
@@ -172,6 +198,9 @@ class Tree:
     def scan(self, node: plan.Scan, conditions: Sequence[plan.Expression]) -> ExplainedNode:
         table = self.catalog.table(node.table)
         shown = ExplainedNode(f"Scan on {table.name}", {"Access": f"columns of {table.name}"})
+        if node.as_of is None and self.copies is not None and self.copies.has(
+                table, [item.source for item in node.columns]):
+            shown.details["Access"] = f"column copy of {table.name}"
         if node.as_of is None:
             shown.estimated_rows = self.figures.of(table).row_count
         if conditions:

@@ -78,6 +78,9 @@ class MemorySource:
         types, _ = self.tables[number]
         return p.Scan(number, tuple(p.ScanColumn(column(type_), position) for position, type_ in enumerate(types)))
 
+    def begin(self, connection: Any, tables: Any) -> None:
+        """It has no stored tables."""
+
     def scan(self, scan: Any, conditions: Sequence[p.Expression]) -> Any:
         self.scans.append(scan)
         self.conditions.append(tuple(conditions))

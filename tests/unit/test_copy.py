@@ -495,7 +495,9 @@ def test_runs_come_out_in_order(pairs: list[list[tuple[bytes, bytes]]], limit: i
     with SortedRuns(limit) as runs:
         for batch in pairs:
             runs.add(batch)
-        assert list(runs) == sorted(pair for batch in pairs for pair in batch)
+        found = list(runs)
+    assert sorted(found) == sorted(pair for some in pairs for pair in some)
+    assert [key for key, _ in found] == sorted(key for key, _ in found)
 
 
 # -------------------------------------------------------------------- streams, Arrow files

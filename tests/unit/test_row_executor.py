@@ -17,7 +17,7 @@ from phantomdb.core.query import plan
 from phantomdb.core.query.errors import StatementCancelled, StatementTimeout
 from phantomdb.core.query.fast import prepared, queries as fast_queries, statements
 from phantomdb.core.query.planning import figures
-from phantomdb.core.query.rows import columns, executor
+from phantomdb.core.query.rows import executor
 from phantomdb.core.values import BOOL, BYTES
 from phantomdb.frontends.sql.frontend import SqlSession
 
@@ -192,7 +192,7 @@ def test_plans_follow_the_tables(shop: SqlSession) -> None:
         for _ in range(3):
             assert sql.execute(query, (3,)).fetchall() == [(3,)] and "Executor: rows" in explained(sql, query, (3,))
         sql.execute_many("INSERT INTO t VALUES (?, ?)", [(i, i) for i in range(6, 9000)])
-        assert "columns of t in memory" in explained(sql, query, (3,))
+        assert "Executor: vector" in explained(sql, query, (3,))
         assert sql.execute(query, (3,)).fetchall() == [(3,)]
         sql.execute("CREATE INDEX t_b ON t (b)")
         assert "index t_b of t" in explained(sql, query, (3,))
@@ -413,36 +413,3 @@ def test_a_far_page_counts_as_read() -> None:
                 first.execute("COMMIT")
         first.session.close()
         second.session.close()
-
-
-@pytest.mark.parametrize(("condition", "is_used"), [
-    ("k = 5", True), ("5 = k", True), ("k = ?", True), ("k = 99999999999", True),
-    ("k = 5::bigint AND id % 2 = 0", True), ("k >= 5 AND k < 7 AND s > 's2'", True), ("s = 's7'", True),
-    ("d = '2020-02-03'", True), ("b", True), ("NOT b AND k = 4", True), ("t < '2020-01-01 03:00+00' AND k = 7", True),
-    ("s LIKE 's29%'", True), ("k = 5 AND f > 10 AND n < 30", True), ("f = 10", False), ("n = 1.25", False),
-    ("k IS NULL", False), ("k = (SELECT 5)", False), ("c = 'c5'", False),
-])
-def test_columns_in_memory(condition: str, is_used: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Few rows to which no index leads: those that the vector executor finds, also with changes of a transaction."""
-    monkeypatch.setattr(columns, "FEWEST_ROWS", 100)
-    monkeypatch.setattr(columns, "START_COST", 0.0)
-    monkeypatch.setattr(columns, "RESULT_COST", 0.1)
-    given = (5,) if "?" in condition else ()
-    with opened("/columns") as sql:
-        sql.execute("CREATE TABLE o (id integer PRIMARY KEY, k integer, s text, d date, b boolean, t timestamptz, "
-                    "f double precision, n numeric(8,2), c char(5))")
-        sql.execute("INSERT INTO o SELECT i, i % 97, 's' || i % 300, date '2020-01-01' + i % 500, i % 100 = 0, "
-                    "timestamptz '2020-01-01' + i * interval '1 minute', i / 7.0, i % 333 / 4.0, 'c' || i % 100 "
-                    "FROM generate_series(1, 2000) AS g(i)")
-        sql.execute("INSERT INTO o (id) VALUES (0)")
-        query = f"SELECT * FROM o WHERE {condition} ORDER BY 1"
-        assert ("columns of o in memory" in explained(sql, query, given)) is is_used
-        found = sql.execute(query, given).fetchall()
-        sql.execute("BEGIN")
-        sql.execute("UPDATE o SET k = 5, s = 's7' WHERE id = 1000")
-        changed = sql.execute(query, given).fetchall()
-        sql.execute("SET phantomdb.executor = vector")
-        assert changed == sql.execute(query, given).fetchall()
-        sql.execute("ROLLBACK")
-        sql.execute("SET phantomdb.executor = vector")
-        assert found == sql.execute(query, given).fetchall()

@@ -1,8 +1,6 @@
-"""Tables for the vector executor: what is read of them, what stays in memory, what is streamed."""
+"""Tables for the vector executor: what is read of their rows, and what is streamed."""
 from __future__ import annotations
 
-import subprocess
-import sys
 import threading
 import time
 from collections.abc import Iterator
@@ -15,7 +13,6 @@ import pytest
 import phantomdb
 import phantomdb.dbapi
 from phantomdb.core._ext.rows.arrow_reader import ArrowReader
-from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.errors import NumericTooWide, StatementCancelled, StatementTimeout
 from phantomdb.core.query.vector import table_reading
 from phantomdb.core.query.vector.connections import Stream
@@ -26,21 +23,16 @@ ROWS = 40_000
 
 
 @pytest.fixture(scope="module")
-def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[phantomdb.Database]:
+def database(tmp_path_factory: pytest.TempPathFactory) -> Iterator[phantomdb.Database]:
     """A table of ROWS rows; the queries below go to the vector executor."""
-    database = phantomdb.open(tmp_path_factory.mktemp("sources") / "db", durability="none", retention_s=3600)
+    database = phantomdb.open(tmp_path_factory.mktemp("sources") / "db", durability="none", retention_s=3600,
+                              column_cache_bytes=0)
     database.sql("CREATE TABLE item (id bigint PRIMARY KEY, grp int, name text, price numeric)")
     database.sql("CREATE INDEX item_grp ON item (grp)")
     database.sql("INSERT INTO item SELECT i, i % 4000, 'name ' || i, i * 0.25 FROM generate_series(0, $1 - 1) AS s(i)",
                  [ROWS])
     yield database
     database.close()
-
-
-@pytest.fixture
-def database(shared: phantomdb.Database) -> phantomdb.Database:
-    shared.queries.columns.clear()
-    return shared
 
 
 class Scans:
@@ -88,22 +80,12 @@ def test_conditions_on_keys_restrict_what_is_read(database: phantomdb.Database, 
     found = by_vector(database, f"SELECT count(*), count(DISTINCT name) FROM item WHERE {condition}", parameters)
     assert found == [(expected, expected)]
     assert len(scans.row_counts) == 1 and scans.row_counts[0] <= read
-    held = database.queries.columns.statistics().bytes
-    assert (held > 0) is (read == ROWS)                      # a part does not bring the whole into memory
 
 
 def test_the_side_of_a_join_that_has_a_condition_is_read_in_part(database: phantomdb.Database, scans: Scans) -> None:
     text = "SELECT count(*) FROM item a JOIN item b ON a.grp = b.grp WHERE a.id BETWEEN 10 AND 19"
     assert by_vector(database, text) == [(100,)]
     assert sorted(scans.row_counts) == [10, ROWS]
-
-
-def test_columns_in_memory_serve_parts_too(database: phantomdb.Database, scans: Scans) -> None:
-    by_vector(database, "SELECT sum(grp), max(id) FROM item")
-    before = database.queries.columns.statistics().misses
-    assert by_vector(database, "SELECT count(grp) FROM item WHERE id >= 10000") == [(30_000,)]
-    assert database.queries.columns.statistics().misses == before
-    assert len(scans.given) == 2
 
 
 def test_a_condition_that_raises_is_left_to_the_query(database: phantomdb.Database) -> None:
@@ -153,7 +135,7 @@ def test_earlier_moments(database: phantomdb.Database) -> None:
 
 @pytest.fixture
 def narrow(tmp_path: Path) -> Iterator[phantomdb.Database]:
-    """A database that keeps no columns."""
+    """A database that keeps no copies."""
     with phantomdb.open(tmp_path / "db", durability="none", column_cache_bytes=0) as database:
         yield database
 
@@ -173,48 +155,6 @@ def test_large_tables_are_streamed(narrow: phantomdb.Database, scans: Scans, mon
     with narrow.transaction() as transaction:                # with own writes
         transaction.sql("DELETE FROM t WHERE id <= 1000")
         assert transaction.sql("SELECT count(*), sum(a) FROM t").fetchall() == [(79_000, 4500 * 79)]
-
-
-MEMORY = """
-import sys
-import phantomdb
-
-def now_and_peak():
-    lines = open("/proc/self/status").read().splitlines()
-    return [int(line.split()[1]) << 10 for name in ("VmRSS", "VmHWM") for line in lines if line.startswith(name)]
-
-path, cached = sys.argv[1], int(sys.argv[2])
-database = phantomdb.open(path, column_cache_bytes=cached, block_cache_bytes=8 << 20, durability="none")
-query = "SELECT a % 7, count(*), min(b), max(c), sum(d) FROM t {} GROUP BY 1 ORDER BY 1"
-small = database.sql(query.format("WHERE id < 50000")).fetchall()            # loads what there is to load
-open("/proc/self/clear_refs", "w").write("5")                               # the peak is what is taken now
-before, _ = now_and_peak()
-found = database.sql(query.format("")).fetchall()
-assert sum(row[1] for row in found) == 1_000_000, found
-print(now_and_peak()[1] - before, database.queries.columns.statistics().bytes)
-database.close()
-"""
-
-
-@pytest.mark.long
-@pytest.mark.sample
-def test_a_group_by_over_more_than_the_cache_stays_inside_its_memory(tmp_path: Path) -> None:
-    """The table has 64 MB as Arrow, the cache 8 MB."""
-    with phantomdb.open(tmp_path / "db", durability="none") as database:
-        database.sql("CREATE TABLE t (id bigint PRIMARY KEY, a bigint, b bigint, c text, d double precision)")
-        for start in range(0, 1_000_000, 100_000):
-            database.sql("INSERT INTO t SELECT i, i * 3, i * 5, 'a text of some length ' || i % 1000, i FROM "
-                         "generate_series($1, $1 + 99999) AS s(i)", [start])
-
-    def run(cached: int) -> tuple[int, int]:
-        made = subprocess.run([sys.executable, "-c", MEMORY, str(tmp_path / "db"), str(cached)], capture_output=True,
-                              text=True, check=False)
-        assert made.returncode == 0, made.stderr
-        grown, held = made.stdout.split()
-        return int(grown), int(held)
-    (grown, held), (grown_with_all, held_with_all) = run(8 << 20), run(512 << 20)
-    assert held <= 8 << 20 and held_with_all > 50 << 20
-    assert grown < 40 << 20 and grown < grown_with_all
 
 
 # -------------------------------------------------------------------- stopping
@@ -290,21 +230,3 @@ def test_what_neither_has_room_for_is_an_error(narrow: phantomdb.Database) -> No
     narrow.sql("INSERT INTO n VALUES (1, 1e-30), (2, 2.5)")
     with pytest.raises(NumericTooWide):
         by_vector(narrow, "SELECT stddev(x * x) FROM n")
-
-
-def test_columns_are_read_again_when_nobody_can_tell_what_has_changed() -> None:
-    """Compaction forgets that rows were deleted, and when others were written."""
-    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none", retention_s=0.0) as database:
-        sql = SqlSession(database.session())
-        sql.execute("CREATE TABLE t (id int PRIMARY KEY, a int)")
-        sql.execute("INSERT INTO t SELECT i, 1 FROM generate_series(1, 2000) AS g(i)")
-        sql.execute("SET phantomdb.executor = 'vector'")
-        query = "SELECT count(*), sum(a) FROM t"
-        assert sql.execute(query).fetchall() == [(2000, 2000)]
-        sql.execute("UPDATE t SET a = 2 WHERE id = 5")
-        sql.execute("DELETE FROM t WHERE id = 7")
-        for _ in range(2):
-            database.flush()
-            database.compact()
-        assert sql.execute(query).fetchall() == [(1999, 2000)]
-        sql.session.close()

@@ -143,7 +143,7 @@ def test_scans_take_and_results_give_all_kinds(executor: VectorExecutor, source:
 
 
 def test_a_field_of_a_flexible_table(executor: VectorExecutor) -> None:
-    class Documents:
+    class Documents(MemorySource):
         def scan(self, scan: Any, conditions: Any) -> pa.Table:
             return pa.table({"any name": pa.array([encode({"b": 1}), encode([1, 2]), None], pa.binary())})
     scan = p.Scan(1, (p.ScanColumn(column(ANY), 5),))
@@ -379,7 +379,7 @@ def test_the_text_reaches_nothing_outside(executor: VectorExecutor, tmp_path: Pa
 
 
 def test_errors_of_the_source_come_out_as_they_are(executor: VectorExecutor) -> None:
-    class Broken:
+    class Broken(MemorySource):
         def __init__(self, at_once: bool) -> None:
             self.at_once = at_once
 

@@ -6,11 +6,13 @@ A whole batch is built without the GIL and without Python objects for its rows. 
 pyarrow is not needed: a consumer imports two C structs.
 """
 cimport cython
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.pycapsule cimport PyCapsule_GetPointer, PyCapsule_New
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 
+from ..storage.platform cimport get_u64
 from ..storage.scan cimport Row, Scan
 from ..storage.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
 from ..storage.transaction cimport TransactionScan
@@ -19,14 +21,16 @@ from ..values.field_path import FieldMismatch
 from ..values.key_tuple cimport KeyCodec, key_read
 from ..values.record cimport (FIELD_MISSING, FIELD_NULL, FIELD_VALUE, Record, RecordCodec, record_get, record_open,
                               value_append)
-from ..values.scalars cimport Buffer, VALUE_ANY, VALUE_BYTES, VALUE_JSON, buffer_free, buffer_init
+from ..values.scalars cimport Buffer, VALUE_ANY, VALUE_BYTES, VALUE_INT, VALUE_JSON, buffer_free, buffer_init, int_put
 from .arrow_column cimport (ArrowArray, ArrowSchema, Batch, ColumnType, batch_bytes, batch_new, batch_release,
                              batch_trim, column_null, column_type, export_batch, export_schema, live_batches)
+from .row_identity cimport row_identity
 
 cdef enum ColumnSource:
     SOURCE_KEY = 0
     SOURCE_RECORD = 1
     SOURCE_ROW_KEY = 2
+    SOURCE_IDENTITY = 3
 
 cdef enum:
     BATCH_TEXT_BYTES = 67108864      # a batch ends when its texts reach this; offsets would allow 2 GiB
@@ -35,6 +39,7 @@ cdef enum:
 FROM_KEY = SOURCE_KEY
 FROM_RECORD = SOURCE_RECORD
 FROM_ROW_KEY = SOURCE_ROW_KEY
+FROM_IDENTITY = SOURCE_IDENTITY
 
 cdef struct Output:                  # what the loop over rows knows of a column
     int source
@@ -77,10 +82,12 @@ cdef class ArrowColumn:
     def __cinit__(self, str name not None, int source, uint32_t position, int kind, int bits=64, int precision=38,
                   int scale=0, ArrowColumn element=None, default=None, FieldPath path=None):
         buffer_init(&self.default_value, NULL, 0)
-        if not SOURCE_KEY <= source <= SOURCE_ROW_KEY:
+        if not SOURCE_KEY <= source <= SOURCE_IDENTITY:
             raise ValueError(f"not a source of a column: {source}")
         if source == SOURCE_ROW_KEY and kind != VALUE_BYTES:
             raise ValueError("the row key is bytes")
+        if source == SOURCE_IDENTITY and (kind != VALUE_INT or bits != 64 or position > 1):
+            raise ValueError("the identity of a row is two integers of 64 bits")
         self.name, self.encoded_name = name, name.encode()
         self.element, self.source, self.position, self.path = element, source, position, path
         checked(column_type(&self.type, kind, bits, precision, scale, NULL if element is None else &element.type))
@@ -195,9 +202,12 @@ cdef class ArrowBatch:
 
 @cython.final
 cdef class ArrowReader:
-    """Batches of the rows of a scan."""
+    """Batches of the rows of a scan, or of a list of (key, record)."""
 
     cdef Scan scan
+    cdef list pairs                  # in place of a scan
+    cdef Py_ssize_t pair_next
+    cdef uint64_t secret[2]
     cdef KeyCodec key
     cdef RecordCodec record
     cdef _ColumnLayout layout
@@ -209,16 +219,19 @@ cdef class ArrowReader:
     cdef Buffer key_values
     cdef Buffer ends
     cdef Buffer scratch              # of a value that a path leads to
-    cdef uint32_t mismatched         # after FIELD_OTHER: the column
+    cdef readonly uint32_t failed_column     # after an error about a value
 
     def __cinit__(self, scan, size_t prefix_length, KeyCodec key, RecordCodec record, columns,
-                  int64_t batch_rows=65536):
+                  int64_t batch_rows=65536, bytes secret not None=bytes(16)):
         cdef ArrowColumn column
         buffer_init(&self.key_values, NULL, 0)
         buffer_init(&self.ends, NULL, 0)
         buffer_init(&self.scratch, NULL, 0)
         if not 1 <= batch_rows <= MAX_BATCH_ROWS:
             raise ValueError(f"a batch has 1 to {MAX_BATCH_ROWS} rows")
+        if len(secret) != 16:
+            raise ValueError("a secret has 16 bytes")
+        self.secret[0], self.secret[1] = get_u64(PyBytes_AS_STRING(secret)), get_u64(PyBytes_AS_STRING(secret) + 8)
         self.key, self.record = key, record
         self.prefix_length, self.batch_rows = prefix_length, batch_rows
         self.layout = _ColumnLayout(columns)
@@ -236,6 +249,9 @@ cdef class ArrowReader:
         self.fields = <Field *> malloc((self.key_count + 1) * sizeof(Field))
         if self.fields == NULL:
             raise MemoryError()
+        if type(scan) is list:
+            self.pairs = scan
+            return
         self.scan = (<TransactionScan> scan).read_all() if isinstance(scan, TransactionScan) else scan
         if self.scan is None:
             raise TypeError("a reader needs a scan")
@@ -254,13 +270,17 @@ cdef class ArrowReader:
 
     def close(self):
         """Releases the scan's resources."""
-        self.scan.close()
+        if self.scan is None:
+            self.pairs = []
+        else:
+            self.scan.close()
 
     def __next__(self):
-        cdef ArrowBatch result
         cdef Batch *batch
         cdef Scan scan = self.scan
         cdef int status
+        if scan is None:
+            return self.next_of_pairs()
         if scan.is_filling:
             raise ValueError("the scan is being read by another thread")
         if scan.row_next == scan.row_count and scan.is_at_end:
@@ -275,11 +295,36 @@ cdef class ArrowReader:
             status = self.fill(batch, scan)
             batch_trim(batch)
         scan.is_filling = False
+        return self.finished(batch, status)
+
+    cdef ArrowBatch next_of_pairs(self):
+        cdef int64_t most = min(self.batch_rows, max(len(self.pairs) - self.pair_next, 0))
+        cdef Batch *batch = batch_new(self.layout.types, self.layout.count, most + 1)
+        cdef bytes key, value
+        cdef int status = 0
+        if batch == NULL:
+            raise MemoryError()
+        try:
+            while status == 0 and batch.length < most and batch_bytes(batch) < BATCH_TEXT_BYTES:
+                key, value = self.pairs[self.pair_next]
+                if key is None or value is None:
+                    raise TypeError("a key and a record are bytes")
+                status = self.append_row(batch, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), PyBytes_AS_STRING(value),
+                                         PyBytes_GET_SIZE(value))
+                self.pair_next += 1
+        except BaseException:
+            batch_release(batch)
+            raise
+        return self.finished(batch, status)
+
+    cdef ArrowBatch finished(self, Batch *batch, int status):
+        """Takes ownership of the batch."""
+        cdef ArrowBatch result
         if status != 0 or batch.length == 0:
             batch_release(batch)
-            scan.close()
+            self.close()
             if status == FIELD_OTHER:
-                raise FieldMismatch((<ArrowColumn> self.layout.columns[self.mismatched]).path.label)
+                raise FieldMismatch((<ArrowColumn> self.layout.columns[self.failed_column]).path.label)
             checked(status)
             raise StopIteration
         result = ArrowBatch.__new__(ArrowBatch)
@@ -322,6 +367,9 @@ cdef class ArrowReader:
                         size_t value_size) noexcept nogil:
         cdef Output *output
         cdef Record record
+        cdef uint64_t identity[2]
+        cdef bint has_identity = False
+        cdef char word[8]
         cdef const char *p
         cdef size_t size
         cdef uint32_t i
@@ -346,12 +394,17 @@ cdef class ArrowReader:
             elif output.source == SOURCE_KEY:
                 state = self.fields[output.position].state
                 p, size = self.key_values.data + self.fields[output.position].start, self.fields[output.position].size
-            else:
+            elif output.source == SOURCE_ROW_KEY:
                 p, size, state = key, key_size, FIELD_VALUE
+            else:
+                if not has_identity:
+                    row_identity(key, key_size, self.secret, identity)
+                    has_identity = True
+                p, size, state = word, int_put(word, <int64_t> identity[output.position]), FIELD_VALUE
             if output.path != NULL and state == FIELD_VALUE:
                 state = path_find(output.path, p, size, &p, &size, &self.scratch)
                 if state == FIELD_OTHER:
-                    self.mismatched = i
+                    self.failed_column = i
                     return FIELD_OTHER
             if state == FIELD_VALUE:
                 status = output.type.append(&batch.columns[i], output.type, p, size)
@@ -360,6 +413,7 @@ cdef class ArrowReader:
             else:
                 status = state
             if status < 0:
+                self.failed_column = i
                 return status
         batch.length += 1
         return 0

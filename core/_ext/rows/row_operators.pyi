@@ -52,11 +52,6 @@ class ValuesRows(Operator):
 
     def __init__(self, rows: Iterable[Iterable[RowExpression]], base: int) -> None: ...
 
-class GivenRows(Operator):
-    """The rows that `read` returns, at `base` of the frame. It is called once per run."""
-
-    def __init__(self, read: Callable[[], list[tuple[Any, ...]]], base: int) -> None: ...
-
 class FunctionRows(Operator):
     """The rows of the iterable call(frame), at `base` of the frame, fetched lazily."""
 

@@ -287,37 +287,6 @@ cdef class ValuesRows(Operator):
         return 1
 
 
-@cython.final
-cdef class GivenRows(Operator):
-    """The rows that `read` returns, at `base` of the frame. It is called once per run."""
-
-    cdef object read
-    cdef Py_ssize_t base
-    cdef list row_list               # None: not read yet
-    cdef Py_ssize_t row_next
-
-    def __init__(self, read, Py_ssize_t base):
-        self.read, self.base = read, base
-
-    cdef int start(self, Execution execution) except -1:
-        if self.row_list is None:
-            self.row_list = self.read()
-        self.row_next = 0
-        return 0
-
-    cdef int next(self, Execution execution) except -1:
-        if self.row_next == len(self.row_list):
-            return 0
-        execution.count_row()
-        fill(execution.frame, self.base, <tuple> self.row_list[self.row_next])
-        self.row_next += 1
-        return 1
-
-    cdef int finish(self) except -1:
-        self.row_list = None
-        return 0
-
-
 cdef object NO_MORE = object()
 
 

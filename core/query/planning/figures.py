@@ -160,11 +160,20 @@ class FiguresCache:
         self._tables = tables
         self.changed: defaultdict[int, int] = defaultdict(int)           # changed rows, by table
         self._analyzed: dict[int, int] = {}                  # ... at the time of the last ANALYZE
+        self._seen: dict[int, int] = {}
         self._known: dict[int, tuple[Table, TableFigures]] = {}
 
     def note(self, table: int, count: int) -> None:
         """Notes that `count` rows of the table have changed, or are about to."""
         self.changed[table] += count
+
+    def seen(self, table: int, row_count: int) -> None:
+        """Notes the number of rows that a scan has found. On a follower no statement reports what changes."""
+        cached = self._known.get(table)
+        if cached is not None and row_count > 2 * cached[1].row_count + CHANGED_ROWS and (
+                self._seen.get(table, 0) * 2 < row_count):   # a sample that guesses too few would do so again
+            self._seen[table] = row_count
+            self.note(table, row_count)
 
     def analyzed(self, table: int) -> None:
         """Notes that ANALYZE has stored new statistics."""

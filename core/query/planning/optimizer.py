@@ -292,8 +292,9 @@ class _Optimizer(_Pusher):
                 return expression
             if expression.__class__ is plan.Subquery:
                 left = self.expression(expression.left)
-                tree = self.under(expression.plan, [], frozenset([column.id for column in expression.outputs]))
-                return replace(expression, left=left, plan=tree)
+                used = () if expression.kind is plan.SubqueryKind.EXISTS else expression.outputs
+                tree = self.under(expression.plan, [], frozenset([column.id for column in used]))
+                return replace(expression, left=left, plan=tree, outputs=used)
             if expression.__class__ is plan.Call:
                 return along(expression, lambda call, first: _of_null(with_operands(call, first, self.expression)))
             return _of_null(with_parts(expression, self.expression))

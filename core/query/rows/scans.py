@@ -16,7 +16,7 @@ from typing import Any
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.rows.row_collectors import AppendRows, DistinctRows, KeyedRows
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, FunctionValue, RowExpression, RowFunction
-from phantomdb.core._ext.rows.row_operators import INNER, EachValue, FilterRows, GivenRows, NestedLoop, Operator
+from phantomdb.core._ext.rows.row_operators import INNER, EachValue, FilterRows, NestedLoop, Operator
 from phantomdb.core._ext.rows.row_reader import FROM_KEY, FROM_NOTHING, RowReader
 from phantomdb.core._ext.rows.row_reads import KeyedRead, PointRead, RangeRead, UniqueRead
 from phantomdb.core._ext.values.key_tuple import KeyCodec
@@ -26,7 +26,6 @@ from phantomdb.core.query.planning.access import Access, KeyColumn, candidates, 
 from phantomdb.core.query.planning.access_terms import Choice, document_values
 from phantomdb.core.query.planning.facts import SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.planning.optimizer import branches, conjuncts
-from phantomdb.core.query.rows import columns as row_columns
 from phantomdb.core.query.rows.parts import (
     ROW_COST, SORT_COST, Assembly, Detail, NotForRows, PhysicalNode, Preference, Preparer, RowOrder,
 )
@@ -191,14 +190,14 @@ class _Scan:
             pairs = {condition: pair for condition in access.rest if (pair := _key_pair(condition, own))}
             if pairs:
                 return self._kept(pairs, own)
-        return self._best()
+        return self._read()
 
     def _kept(self, pairs: _Pairs, own: set[int]) -> PhysicalNode:
         """Reads all rows once into a hash table, since no index finds those that belong to an outer row."""
         early = [condition for condition in self.access.rest if facts(condition).columns <= own]
         late = [condition for condition in self.access.rest if condition not in pairs and condition not in early]
         self.access.rest = early
-        below = self._best(", once")
+        below = self._read(", once")
         keys, wanted = zip(*pairs.values(), strict=True)
 
         def make(assembly: Assembly) -> Operator:
@@ -210,35 +209,6 @@ class _Scan:
         kept = PhysicalNode("Keep", make, below.columns, rows, 1.0 + rows * ROW_COST, [below],
                             lambda: {"Key": list(pairs)}, below.order, below.fixed, below.cost + below.rows * SORT_COST)
         return self.preparer.filtered(kept, late)
-
-    def _best(self, more: str = "") -> PhysicalNode:
-        physical = self._read(more)
-        if physical.rows < self.access.read_rows >= row_columns.FEWEST_ROWS and self.access.index is None and not (
-                self.preparer.is_forced or self.layout.expiry is not None):
-            other = self._from_memory(physical, more)
-            if other is not None and other.cost < physical.cost:
-                return other
-        return physical
-
-    def _from_memory(self, physical: PhysicalNode, more: str) -> PhysicalNode | None:
-        """The same rows, selected from columns in memory; None: no condition can select them."""
-        conditions = self.conditions
-        tests, left = row_columns.tests_of(self.node, conditions)
-        if not tests or any(item.source in (plan.ROW_KEY, plan.ROW_RECORD) or isinstance(item.source, plan.FieldSource)
-                            for item in self.node.columns):
-            return None
-
-        def make(assembly: Assembly) -> Operator:
-            assembly.needs_rows = True
-            values = assembly.expressions([value for _, _, value in tests])
-            read = row_columns.rows_of(self.node, tests, values, self.preparer.engine, assembly.context)
-            operator = GivenRows(read, assembly.block(self.columns))
-            return FilterRows(operator, assembly.expressions(left)) if left else operator
-
-        cost = row_columns.START_COST + self.figures.row_count * row_columns.COMPARED_COST
-        details: dict[str, Detail] = {"Access": f"columns of {self.table.name} in memory{more}", "Filter": conditions}
-        return PhysicalNode(physical.name, make, self.columns, physical.rows,
-                            cost + physical.rows * row_columns.RESULT_COST, physical.inputs, lambda: details)
 
     def _read(self, more: str = "") -> PhysicalNode:
         access = self.access

@@ -1,7 +1,7 @@
 """Loading many rows: what COPY and Database.load() do.
 
-    batches -> values of the stored types (values.py) -> insert   through TableWriter, in the transaction
-                                                           -> ingest   keys and records sorted, made tables at once
+    batches -> values of the stored types (values.py)        -> insert   through TableWriter, in the transaction
+    batches -> Arrow of the stored types (stored_columns.py) -> ingest   keys and records sorted, made tables at once
 
 A transaction holds its writes in memory, so it has a limit. A session without an open transaction may load more into an
 empty table: rows and index entries are written as finished tables of the store, bypassing log and memtable, and appear
@@ -12,11 +12,14 @@ with the others and cannot ingest tables, so there such a load is several transa
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from itertools import chain
+from itertools import chain, repeat
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.rows.arrow_writer import encode_rows
+from phantomdb.core._ext.rows.packed_pairs import DistinctPairs
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from phantomdb.core.catalog.objects import Column, Table
@@ -26,6 +29,8 @@ from phantomdb.core.query.errors import (
     DatatypeMismatch, DuplicateColumn, FeatureNotSupported, GeneratedColumn, QueryError, UndefinedColumn,
     UndefinedSchema, UndefinedTable, WrongObjectType,
 )
+from phantomdb.core.query.planning.rewrite import columns_of as inputs_of
+from phantomdb.core.query.transfer import stored_columns
 from phantomdb.core.query.transfer.columnar_files import columns_of
 from phantomdb.core.query.transfer.runs import Pair, SortedRuns
 from phantomdb.core.query.transfer.values import Batch, column_type, values_or_errors
@@ -43,7 +48,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
 
 FEW_ROWS = 20_000                        # up to this many, a transaction is the better way
-SORT_BYTES = 256 << 20                   # of rows and index entries in memory, all together
+SORT_BYTES = 128 << 20                   # of rows and index entries in memory, all together
 BATCH_ROWS = 65_536
 CACHED_PARENTS = 1_000_000               # parent keys cached for each foreign key
 
@@ -309,18 +314,96 @@ class _Ingest:
         folder = store.options.temporary_folder
         self.runs = {self.table.id: SortedRuns(limit, folder)}
         self.runs |= {index.index.id: SortedRuns(limit, folder) for index in self.layout.indexes}
+        layout = self.layout
+        self.indexes = [(index.plain, self.runs[index.index.id].pairs) for index in layout.indexes if index.plain]
+        # whether all that is stored follows from the bytes of the given values
+        self.takes_columns = layout.keys.is_plain and len(self.indexes) == len(layout.indexes) and not (
+            layout.generated or layout.triggers)
 
     def run(self, batches: Iterable[Batch]) -> int:
         store = self.session.engine.store
         with contextlib.ExitStack() as stack:
             for runs in self.runs.values():
                 stack.enter_context(runs)
-            count = sum(self.add(batch) for batch in batches)
+            count = self.add_as_columns(batches) if self.takes_columns else sum(map(self.add, batches))
             store.ingest(ROWS_PREFIX, self.pairs(), self.check)
         return count
 
+    def add_as_columns(self, batches: Iterable[Batch]) -> int:
+        """Arrow converts one batch in another thread, while this one encodes the last and reads the next."""
+        def converted(batch: Batch) -> list[pa.Array | None]:
+            return [stored_columns.by_arrow(data, column.type)
+                    for data, column in zip(batch.columns, self.columns, strict=True)]
+
+        count, pending = 0, iter(batches)
+        with ThreadPoolExecutor(1, "phantomdb-load") as helper:
+            batch = next(pending, None)
+            arrays = None if batch is None else helper.submit(converted, batch)
+            while batch is not None and arrays is not None:
+                try:
+                    following = next(pending, None)
+                except QueryError:
+                    self.add_columns(batch, arrays.result())     # an error in an earlier line comes first
+                    raise
+                ready, arrays = arrays, None if following is None else helper.submit(converted, following)
+                count += self.add_columns(batch, ready.result())
+                batch = following
+        return count
+
+    def add_columns(self, batch: Batch, converted: Sequence[pa.Array | None]) -> int:
+        """Adds the keys, records and index entries of a batch to the sorted runs. `converted`: its columns by
+        stored_columns.by_arrow()."""
+        import pyarrow as pa
+        layout, count = self.layout, batch.row_count
+        arrays = {layout.positions[column.id]:
+                  stored_columns.by_python(data, column.type, batch.locate) if array is None else array
+                  for data, column, array in zip(batch.columns, self.columns, converted, strict=True)}
+        defaults: dict[int, list[Any]] = {}
+        for position, column in enumerate(self.table.columns):
+            if position not in arrays and column.default is None and column.sequence is None:
+                arrays[position] = pa.nulls(count, pa.binary())
+            elif position not in arrays:
+                defaults[position] = [self.writer.default(position) for _ in range(count)]
+                arrays[position] = stored_columns.of_values(defaults[position], column.type)
+        self.require_constraints(batch, arrays, defaults)
+        first = self.rows.sequences.next_row_ids(self.table.id, count).start if layout.has_hidden_key else 0
+        encode_rows(layout.format, [arrays[position] for position in range(len(arrays))], count, first,
+                    self.runs[self.table.id].pairs, self.indexes)
+        for runs in self.runs.values():
+            runs.spill()
+        return count
+
+    def require_constraints(self, batch: Batch, arrays: dict[int, pa.Array], defaults: dict[int, list[Any]]) -> None:
+        """NOT NULL, checks and foreign keys. Only the columns that the last two read become Python values."""
+        layout = self.layout
+        read = {position for outgoing, _ in self.outgoing for position in outgoing.child_positions}
+        read |= {layout.positions[number] for rule in self.table.checks for number in inputs_of(rule.condition.bound)}
+        rows = self.some_values(batch, defaults, read) if layout.checks or self.outgoing else []
+        refused = min([arrays[position].is_null().index(True).as_py() for position in layout.not_null
+                       if arrays[position].null_count], default=batch.row_count)
+        with _RowInErrors(batch) as at:
+            for at.row, row in enumerate(rows[:refused] if layout.checks else ()):
+                if any(condition(row) is False for _, condition in layout.checks):
+                    refused = at.row
+                    break
+            if refused < batch.row_count:
+                at.row, own = refused, {position: values[refused:refused + 1] for position, values in defaults.items()}
+                self.writer.checked(self.some_values(batch.part(refused, 1), own, layout.positions.values())[0])
+                raise AssertionError("a row that violates a constraint was accepted")
+        for outgoing, verified in self.outgoing:
+            self.require_parents(outgoing, verified, rows, batch)
+
+    def some_values(self, batch: Batch, defaults: dict[int, list[Any]], positions: Container[int]) -> list[Row]:
+        """The rows with their values at these positions; others may be None."""
+        lists: list[Iterable[Any]] = [defaults.get(position) or repeat(None, batch.row_count)
+                                      for position in range(len(self.table.columns))]
+        for data, column in zip(batch.columns, self.columns, strict=True):
+            if (position := self.layout.positions[column.id]) in positions:
+                lists[position] = values_of(data, column.type, batch.locate)
+        return list(zip(*lists, strict=True))
+
     def add(self, batch: Batch) -> int:
-        """Adds the keys, records and index entries of a batch to the sorted runs."""
+        """The same through Python values: for generated columns, triggers, and keys that are computed."""
         rows = self.complete(batch)
         layout = self.layout
         if not layout.indexes and not self.outgoing:
@@ -391,18 +474,14 @@ class _Ingest:
 
     def pairs(self) -> Iterator[Pair]:
         """All keys in order. UniqueViolation."""
-        layout = self.layout
-        for number in sorted(self.runs):
-            before = None
-            for pair in self.runs[number]:
-                key = pair[0]
-                if key == before:
-                    if number == self.table.id:
-                        raise violations.duplicate_key(self.table, layout.keys.decode(key))
-                    index = layout.index(number)
-                    raise violations.duplicate_entry(self.table, index.index, index.keys.types, index.keys.decode(key))
-                before = key
-                yield pair
+        return chain.from_iterable(DistinctPairs(self.runs[number], partial(self.duplicate, number))
+                                   for number in sorted(self.runs))
+
+    def duplicate(self, number: int, key: bytes) -> Exception:
+        if number == self.table.id:
+            return violations.duplicate_key(self.table, self.layout.keys.decode(key))
+        index = self.layout.index(number)
+        return violations.duplicate_entry(self.table, index.index, index.keys.types, index.keys.decode(key))
 
     def check(self) -> None:
         """Runs just before the rows become visible, while commits wait. RetryableConflict, or a cancellation."""

@@ -37,6 +37,7 @@ SHORT_DECIMAL_DIGITS = 18                # fit 64 bits
 
 
 _TEXT_OR_NULL = {str, type(None)}
+_READ_BY_ARROW = {Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ}
 _OWN_CLASSES = {Kind.TEXT, Kind.JSON, Kind.ANY, Kind.ARRAY}          # Arrow does not parse texts for these
 
 
@@ -72,27 +73,29 @@ def values_of(column: Any, target: Type, locate: Callable[[int], str]) -> list[A
             return _converted(column, _of_any_class(target), locate)
         import pyarrow as pa
         column = pa.array(column, pa.string())               # texts are read faster there
-    column = _plain(column)
+    column = plain_array(column)
     if target.kind is Kind.JSON and _is_nested(column.type):
         return _documents(column)
-    source = source_type(column.type)
-    if source.kind is Kind.TEXT and target.kind is not Kind.TEXT:
-        read = _read_by_arrow(column, target)
-        if read is not None:
-            column, source = read, target
-    if source != target and source.kind is Kind.INT and target.kind in (Kind.INT, Kind.FLOAT):
-        read = _number_by_arrow(column, target)
-        if read is not None:
-            column, source = read, target
+    column, source = typed_by_arrow(column, target)
     if TEXT not in (source, source.element) and not can_cast(source, target, Context.ASSIGNMENT):
         raise DatatypeMismatch(f"a column is of type {target} but the data is of type {source}")
     convert = caster(source, target, False)
-    if source == target or _fits(column, source, target):
+    if source == target or fits(column, source, target):
         convert = _same
     if _has_few_values(column, source):
         return _by_dictionary(column, source, convert, locate)
     values = _python(column, source)
     return values if convert is _same else _converted(values, convert, locate)
+
+
+def typed_by_arrow(column: pa.Array, target: Type) -> tuple[pa.Array, Type]:
+    """A plain array and its type, which is `target` if Arrow could convert it. FeatureNotSupported."""
+    source, read = source_type(column.type), None
+    if source.kind is Kind.TEXT and target.kind is not Kind.TEXT:
+        read = _read_by_arrow(column, target)
+    elif source != target and source.kind is Kind.INT and target.kind in (Kind.INT, Kind.FLOAT):
+        read = _number_by_arrow(column, target)
+    return (column, source) if read is None else (read, target)
 
 
 def values_or_errors(column: Any, target: Type, locate: Callable[[int], str]
@@ -102,7 +105,7 @@ def values_or_errors(column: Any, target: Type, locate: Callable[[int], str]
         return values_of(column, target, locate), {}
     except QueryError:
         pass
-    values = column if isinstance(column, list) else _plain(column).to_pylist()
+    values = column if isinstance(column, list) else plain_array(column).to_pylist()
     convert = _of_any_class(target)
     cache: dict[Any, Any] = {}                               # most columns have few distinct texts
     converted: list[Any] = []
@@ -175,7 +178,7 @@ def _documents(column: pa.Array) -> list[Any]:
     return [None if value is None else read_json(write_json(plain(value))) for value in values]
 
 
-def _fits(column: pa.Array, source: Type, target: Type) -> bool:
+def fits(column: pa.Array, source: Type, target: Type) -> bool:
     """Whether it is text that needs no cast, because no value is too long."""
     import pyarrow.compute as pc
     if source.kind is not Kind.TEXT or target.kind is not Kind.TEXT or target.is_padded or (
@@ -240,7 +243,7 @@ def _short_decimals(column: pa.Array, type_: Type) -> list[Any]:
     return values
 
 
-def _plain(column: Any) -> pa.Array:
+def plain_array(column: Any) -> pa.Array:
     """One array, without dictionaries and views; uuids and JSON are text."""
     import pyarrow as pa
     import pyarrow.compute as pc
@@ -257,7 +260,7 @@ def _plain(column: Any) -> pa.Array:
         if kind.extension_name == "arrow.uuid":
             return pa.array([None if value is None else str(UUID(bytes=value)) for value in column.to_pylist()],
                             pa.string())
-        return _plain(column)
+        return plain_array(column)
     if pa.types.is_large_string(kind) or pa.types.is_string_view(kind):
         return column.cast(pa.string())
     if pa.types.is_large_binary(kind) or pa.types.is_binary_view(kind) or pa.types.is_fixed_size_binary(kind):
@@ -280,11 +283,11 @@ def _plain(column: Any) -> pa.Array:
         digits = kind.precision - min(kind.scale, 0)
         return column.cast(pa.decimal128(digits, max(kind.scale, 0)) if digits <= 38 else pa.string())
     if pa.types.is_run_end_encoded(kind):
-        return _plain(pc.run_end_decode(column))
+        return plain_array(pc.run_end_decode(column))
     if _is_list(kind) and not _is_nested(kind.value_type):
         ends = pc.cumulative_sum(pc.list_value_length(column).fill_null(0).cast(pa.int32()))
-        return pa.ListArray.from_arrays(pa.concat_arrays([pa.array([0], pa.int32()), ends]), _plain(column.flatten()),
-                                        mask=column.is_null())
+        return pa.ListArray.from_arrays(pa.concat_arrays([pa.array([0], pa.int32()), ends]),
+                                        plain_array(column.flatten()), mask=column.is_null())
     return column
 
 
@@ -302,7 +305,7 @@ def _intervals(column: pa.Array) -> pa.Array:
 
 
 def source_type(kind: pa.DataType) -> Type:
-    """Our type of Arrow data, after _plain. FeatureNotSupported."""
+    """Our type of Arrow data, after plain_array. FeatureNotSupported."""
     import pyarrow as pa
     types = pa.types
     simple = {pa.bool_(): BOOL, pa.int16(): SMALLINT, pa.int32(): INT, pa.int64(): BIGINT, pa.float32(): REAL,
@@ -334,7 +337,7 @@ def column_type(kind: pa.DataType) -> Type:
     import pyarrow as pa
     if isinstance(kind, pa.BaseExtensionType) and kind.extension_name in _EXTENSIONS:
         return _EXTENSIONS[kind.extension_name]
-    plain = _plain(pa.nulls(0, kind)).type
+    plain = plain_array(pa.nulls(0, kind)).type
     if plain == pa.null():
         return TEXT
     if pa.types.is_struct(plain) or pa.types.is_map(plain) or (
@@ -351,14 +354,21 @@ def _read_by_arrow(column: pa.Array, target: Type) -> pa.Array | None:
     """Parses text with Arrow, for types where it accepts a subset of our syntax with the same meaning."""
     import pyarrow as pa
     import pyarrow.compute as pc
-    if target.kind not in (Kind.INT, Kind.DECIMAL, Kind.DATE, Kind.TIMESTAMP) or (
+    if target.kind not in _READ_BY_ARROW or (
             target.kind is Kind.DECIMAL and (target.precision is None or target.precision > 38)) or (
-            target.kind is Kind.TIMESTAMP and target.precision is not None):
+            target.is_moment and target.precision is not None):
         return None
     try:
         read = pc.cast(column, arrow_type(target))
     except pa.ArrowInvalid:
         return None
-    if target.kind is Kind.INT and pc.any(pc.match_substring(column, "x", ignore_case=True)).as_py():
-        return None                                          # Arrow accepts hexadecimal, and we do not
+    if target.kind is Kind.INT:                              # Arrow accepts hexadecimal, and we do not
+        data = column.buffers()[2]
+        texts = b"" if data is None else data.to_pybytes()
+        return None if b"x" in texts or b"X" in texts else read
+    if target.kind is Kind.FLOAT:                            # it takes numbers out of range for infinity or zero
+        doubtful = column.filter(pc.or_(pc.equal(read, 0), pc.invert(pc.is_finite(read))))
+        return None if pc.any(pc.match_substring_regex(doubtful, "[^-+.0]")).as_py() else read
+    if target.kind is Kind.TIMESTAMPTZ:                      # it accepts offsets that no place has
+        return None if pc.any(pc.match_substring_regex(column, r"[-+](1[6-9]|2\d)(:?\d\d)?$")).as_py() else read
     return read

@@ -3,6 +3,7 @@
     DuckConnection   runs one statement at a time; it has slots scan_0, scan_1, ... and prepared statements
     Slot             a table registered with DuckDB, whose data each statement replaces
     Stream           a table that is produced while DuckDB reads it
+    StoredTable      a table in DuckDB's own storage; a WITH before the text gives it the name of a slot
 
 Registering a table costs half a millisecond; a slot that stays registered costs nothing. A slot tells DuckDB its row
 count, by which joins are ordered. A text that comes a second time is prepared, because binding and planning are most of
@@ -10,6 +11,7 @@ a small statement's time. A prepared statement stays valid while the slots have 
 """
 from __future__ import annotations
 
+import contextlib
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
@@ -39,10 +41,35 @@ class Stream:
     open: Callable[[], Iterable[pa.RecordBatch]]
 
 
+@dataclass(frozen=True, slots=True)
+class StoredTable:
+    """Some columns of a copy (core/query/copies). `hidden`: the identities (high, low) of rows that do not count;
+    `added`: further rows, with the same names of columns. `version` differs whenever the stored rows do."""
+
+    relation: str
+    columns: tuple[str, ...]
+    row_count: int
+    version: int
+    hidden: pa.Table | None = None
+    added: pa.Table | None = None
+
+
+class Holder(Protocol):
+    """Keeps the stored tables of a statement."""
+
+    def fail(self, error: Exception) -> None:
+        """DuckDB could not read them."""
+
+    def release(self) -> None: ...
+
+
 class TableProvider(Protocol):
     """The tables as a statement sees them: its snapshot, with its own writes."""
 
-    def scan(self, scan: Scan | VirtualTable, conditions: Sequence[Expression]) -> pa.Table | Stream:
+    def begin(self, connection: DuckConnection | None, tables: Sequence[InputTable]) -> None:
+        """Called before the scans, with all of them. Without a connection they must give no StoredTable."""
+
+    def scan(self, scan: Scan | VirtualTable, conditions: Sequence[Expression]) -> pa.Table | Stream | StoredTable:
         """The columns of the scan in their order (names do not matter), typed as by vector_values.arrow_type. A scan
         without columns gets one of any type, for its row count. Rows that fail one of `conditions` may be left out. A
         stream is read by DuckDB's threads, one at a time."""
@@ -141,20 +168,82 @@ class DuckConnection:
         self._slot_class = _slot_class()
         self._prepared: OrderedDict[Any, str | None] = OrderedDict()      # None: seen once, with a small result
         self._numbers = 0
+        self.holder: Holder | None = None
+        self.stored: dict[int, StoredTable] = {}             # by position among the tables of the statement
+        self._common: list[str] = []                         # their definitions
+        self._is_in_transaction = False
+        self._most_slots = 0
 
-    def bind(self, tables: Sequence[InputTable], provider: TableProvider, check: Callable[[], None]) -> None:
+    def bind(self, tables: Sequence[InputTable], provider: TableProvider, check: Callable[[], None], *,
+             may_be_stored: bool = True) -> None:
         """Puts the tables of a statement into the slots. Raises what `provider` and `check` raise."""
+        self._most_slots = 3 * len(tables)                   # a stored table may have hidden and added rows
+        provider.begin(self if may_be_stored else None, tables)
         for position, table in enumerate(tables):
             check()
-            data = _computed_rows(table) if table.node is None else _named(
-                provider.scan(table.node, table.conditions), [f"c{column.id}" for column in table.columns] or ["x"])
-            if position == len(self.slots):
-                self.slots.append(self._slot_class())
-                self.cursor.register(table.name, self.slots[position])
-            self.slots[position].set(data, check)
+            names = [f"c{column.id}" for column in table.columns] or ["x"]
+            data = _computed_rows(table) if table.node is None else provider.scan(table.node, table.conditions)
+            if isinstance(data, StoredTable):
+                self._common.append(f"{table.name}({', '.join(names)}) AS NOT MATERIALIZED "
+                                    f"({self._select(data, len(tables) + 2 * len(self.stored))})")
+                self.stored[position] = data
+            else:
+                self.put(position, _named(data, names), check)
+
+    def _select(self, table: StoredTable, free_slot: int) -> str:
+        select = f"SELECT {', '.join(table.columns) or 'TRUE'} FROM "
+        if table.hidden is None:
+            return select + table.relation
+        # OFFSET keeps conditions above the join: they must not fail for a row that is hidden.
+        hidden = self.put(free_slot, table.hidden)
+        text = f"({select}{table.relation} ANTI JOIN {hidden} USING (high, low) OFFSET 0)"
+        if table.added is None or not table.added.num_rows:
+            return text
+        return f"{text} UNION ALL {select}{self.put(free_slot + 1, table.added)}"
+
+    def put(self, position: int, data: pa.Table | Stream, check: Callable[[], None] | None = None) -> str:
+        """Fills a slot, and returns its name."""
+        self._register(position + 1)
+        self.slots[position].clear()
+        self.slots[position].set(data, check)
+        return f"scan_{position}"
+
+    def _register(self, count: int) -> None:
+        while len(self.slots) < count:
+            slot = self._slot_class()
+            self.cursor.register(f"scan_{len(self.slots)}", slot)
+            self.slots.append(slot)
+
+    def whole_text(self, sql: str) -> str:
+        """The text with the definitions of its stored tables."""
+        return f"WITH {', '.join(self._common)} {sql}" if self._common else sql
+
+    def first_rows(self) -> int | None:
+        """The row count of the first table; None if it is unknown."""
+        return self.stored[0].row_count if 0 in self.stored else self.slots[0].rows() if self.slots else None
+
+    def freeze(self, relation: str) -> None:
+        """From now until clear() the connection sees this stored table as it is now."""
+        if not self._is_in_transaction:
+            self._register(self._most_slots)                 # a rollback would take back those that come later
+            self._is_in_transaction = True
+            self.execute("BEGIN")
+        self.execute(f"SELECT 1 FROM {relation} LIMIT 0")    # a transaction begins in each database at its first use
+
+    def execute(self, sql: str) -> list[tuple[Any, ...]]:
+        """Runs a text of our own. Errors are DuckDB's, or those of a stream."""
+        try:
+            return self.cursor.execute(sql).fetchall()
+        except Exception as error:       # noqa: BLE001 - DuckDB passes on only the text of a stream's error
+            raise (self.failure() or error) from None
+
+    def count(self, sql: str) -> int:
+        """Runs a change, and returns the number of its rows."""
+        return int(self.execute(sql)[0][0])
 
     def run(self, sql: str, parameters: Sequence[Any], *, is_streamed: bool) -> pa.RecordBatchReader:
         """Runs a text over the slots, giving Arrow batches; streamed: as they are computed."""
+        sql = self.whole_text(sql)
         if is_streamed or parameters:
             return self._submit(sql, list(parameters) or None, STREAM_ROWS if is_streamed else BATCH_ROWS)
         key = self._key(sql)
@@ -173,16 +262,17 @@ class DuckConnection:
         """Call it after a text has run, before the slots change: the next run is prepared, if that pays off."""
         if parameters or row_count > SMALL_ROWS:
             return
-        self._prepared.setdefault(self._key(sql), None)
+        self._prepared.setdefault(self._key(self.whole_text(sql)), None)
         while len(self._prepared) > PREPARED_TEXTS:
             _, name = self._prepared.popitem(last=False)
             if name is not None:
                 self.cursor.execute(f"DEALLOCATE {name}").fetchall()
 
     def _key(self, sql: str) -> Any:
-        """A prepared text is valid for tables with these columns and roughly the sizes for which it was planned."""
-        return sql, *((slot._data.schema, (slot.rows() or 0).bit_length() // 2)
-                      for slot in self.slots if slot._data is not None)
+        """A prepared text is valid for tables with these columns and roughly the sizes for which it was planned. Its
+        plan relies on the statistics of stored tables."""
+        return sql, *(table.version for table in self.stored.values()), *(
+            (slot._data.schema, (slot.rows() or 0).bit_length() // 2) for slot in self.slots if slot._data is not None)
 
     def _submit(self, sql: str, parameters: list[Any] | None, batch_rows: int = BATCH_ROWS) -> pa.RecordBatchReader:
         """`_submit` is the private method that DuckDB's relations use. The public way through a relation binds the text
@@ -199,6 +289,14 @@ class DuckConnection:
         """Releases the data of the last statement."""
         for slot in self.slots:
             slot.clear()
+        self.stored, self._common = {}, []
+        if self._is_in_transaction:
+            self._is_in_transaction = False
+            with contextlib.suppress(Exception):             # DuckDB has failed, or is closed
+                self.execute("ROLLBACK")
+        holder, self.holder = self.holder, None
+        if holder is not None:
+            holder.release()
 
     def close(self) -> None:
         self.cursor.close()

@@ -1,22 +1,23 @@
 """The vector executor: it prints a plan as SQL, and DuckDB runs that over Arrow data from a TableProvider.
 
-    VectorExecutor    one DuckDB instance in memory, bounded, spilling into a folder; it has no tables of its own
+    VectorExecutor    one DuckDB instance in memory, bounded, spilling into a folder; column copies are attached
       DuckConnection  one connection to it; each running statement has its own             (connections.py)
       VectorResult    Arrow batches as they come, rows made of them                        (results.py)
       Watch           stops a statement from another thread                                (watch.py)
 
-DuckDB sees nothing but the text we print and the Arrow data we register: reading files, loading extensions, finding
-Python variables by name and changing settings are all switched off. It is imported when the first statement runs.
+DuckDB sees nothing but the text we print, the Arrow data we register and the copies: reading other files, loading
+extensions, finding Python variables by name and changing settings are all switched off. It is imported when the first
+statement runs.
 """
 from __future__ import annotations
 
 import atexit
+import contextlib
 import ctypes
-import json
 import os
 import threading
 import weakref
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.bounded import Bounded
@@ -27,7 +28,7 @@ from phantomdb.core.query.plan import Query
 from phantomdb.core.query.vector.functions import StatementFunctions, VectorFunctions
 from phantomdb.core.query.vector.lower import Lowered, lower
 from phantomdb.core.query.vector.lower_expressions import Environment
-from phantomdb.core.query.vector.results import VectorResult
+from phantomdb.core.query.vector.results import StorageFailed, VectorResult, is_fatal
 from phantomdb.core.query.vector.connections import DuckConnection, TableProvider
 from phantomdb.core.query.vector.watch import Calls, Watch, Watchdog
 from phantomdb.core.values import Value
@@ -43,10 +44,12 @@ SHORT_ROWS = 1_000_000                # DuckDB scans so many in about 10 ms, too
 
 
 class VectorExecutor:
-    """Thread safe; statements run side by side. `temporary_folder`: where DuckDB spills, removed by `close`."""
+    """Thread safe; statements run side by side. `temporary_folder`: where DuckDB spills, removed by `close`.
+    `copy_folder`: where else it may have files."""
 
     def __init__(self, *, memory_limit_bytes: int, temporary_folder: str | None = None, temporary_bytes: int = 0,
-                 thread_count: int | None = None) -> None:
+                 thread_count: int | None = None, copy_folder: str | None = None) -> None:
+        self._copy_folder = copy_folder
         self._memory_limit_bytes, self._thread_count = memory_limit_bytes, thread_count
         self._temporary_folder, self._temporary_bytes = temporary_folder, temporary_bytes
         self._lock = threading.Lock()
@@ -67,8 +70,16 @@ class VectorExecutor:
 
         Errors: those of the functions in the statement; StatementTimeout, StatementCancelled; OutOfQueryMemory;
         StatementTooComplex; FeatureNotSupported; what `provider` raises; DatabaseClosed."""
+        try:
+            return self._run(query, parameters, provider, cancel, is_streamed=is_streamed, may_be_stored=True)
+        except StorageFailed:
+            self._revive()
+        return self._run(query, parameters, provider, cancel, is_streamed=is_streamed, may_be_stored=False)
+
+    def _run(self, query: Query, parameters: Sequence[Value], provider: TableProvider, cancel: Cancellation | None, *,
+             is_streamed: bool, may_be_stored: bool) -> VectorResult:
         with self._calls.one():
-            result, lowered = self._begin(query, parameters, provider, cancel)
+            result, lowered = self._begin(query, parameters, provider, cancel, may_be_stored=may_be_stored)
             try:
                 bytes_max = 0 if is_streamed else self._memory_limit_bytes
                 result.is_short = lowered.is_linear and result.first_rows <= SHORT_ROWS
@@ -85,16 +96,43 @@ class VectorExecutor:
                 cancel: Cancellation | None = None) -> dict[str, Any]:
         """Runs a statement and returns, instead of its rows, DuckDB's EXPLAIN (ANALYZE, FORMAT JSON). Errors as for
         run()."""
+        try:
+            return self._profile(query, parameters, provider, cancel, may_be_stored=True)
+        except StorageFailed:
+            self._revive()
+        return self._profile(query, parameters, provider, cancel, may_be_stored=False)
+
+    def _profile(self, query: Query, parameters: Sequence[Value], provider: TableProvider, cancel: Cancellation | None,
+                 *, may_be_stored: bool) -> dict[str, Any]:
         with self._calls.one():
-            result, lowered = self._begin(query, parameters, provider, cancel)
+            result, lowered = self._begin(query, parameters, provider, cancel, may_be_stored=may_be_stored)
             try:
-                report: dict[str, Any] = json.loads(result.profile(lowered.sql, lowered.parameters))
-                return report
+                return result.profile(lowered.sql, lowered.parameters)
             finally:
                 result.close()
 
-    def _begin(self, query: Query, parameters: Sequence[Value], provider: TableProvider, cancel: Cancellation | None
-               ) -> tuple[VectorResult, Lowered]:
+    @contextlib.contextmanager
+    def work(self) -> Iterator[DuckConnection]:
+        """A connection for the upkeep of copies. stop() and close() interrupt it. DatabaseClosed."""
+        with self._calls.one():
+            connection = self._take_connection()
+            watch = Watch(connection, Cancellation())
+            self._watches.add(watch)
+            try:
+                try:
+                    self._watchdog.add(watch)
+                    if self._is_closed:
+                        raise database_closed()
+                    yield connection
+                finally:
+                    self._release(connection, watch)
+            except Exception as error:
+                if is_fatal(error):
+                    self._revive()
+                raise
+
+    def _begin(self, query: Query, parameters: Sequence[Value], provider: TableProvider, cancel: Cancellation | None,
+               *, may_be_stored: bool) -> tuple[VectorResult, Lowered]:
         """Takes a connection and binds the statement's tables to it."""
         connection = self._take_connection()
         watch = Watch(connection, cancel or Cancellation())
@@ -104,7 +142,7 @@ class VectorExecutor:
             watch.functions = functions = connection.functions.statement(context.current())
             lowered = self._lowered(query, parameters, functions)
             result.open_scales = lowered.open_scales
-            connection.bind(lowered.tables, provider, watch.cancellation.check)
+            connection.bind(lowered.tables, provider, watch.cancellation.check, may_be_stored=may_be_stored)
             self._watchdog.add(watch)
             watch.cancellation.check()
             if self._is_closed:                              # closed since the connection was taken
@@ -119,7 +157,7 @@ class VectorExecutor:
         if self._calls.is_forked:
             return
         self._is_closed = True
-        self._stop_all()
+        self.stop()
         with self._lock:
             idle, self._idle = self._idle, []
             database, self._database = self._database, None
@@ -135,7 +173,10 @@ class VectorExecutor:
         self._calls.is_forked = True
         ctypes.pythonapi.Py_IncRef(ctypes.py_object(self))
 
-    def _stop_all(self) -> None:
+    def stop(self) -> None:
+        """Ends the statements that are running, with DatabaseClosed."""
+        if self._calls.is_forked:
+            return
         for watch in list(self._watches):
             watch.is_closing = True
             watch.cancellation.cancel()
@@ -174,10 +215,29 @@ class VectorExecutor:
         self._watchdog.remove(watch)
         connection.clear()
         with self._lock:
-            if not self._is_closed and len(self._idle) < IDLE_CONNECTIONS_MAX:
+            if not self._is_closed and len(self._idle) < IDLE_CONNECTIONS_MAX and (
+                    connection.functions is self._functions):
                 self._idle.append(connection)
                 return
         connection.close()
+
+    def close_idle(self) -> None:
+        with self._lock:
+            idle, self._idle = self._idle, []
+        for connection in idle:
+            connection.close()
+
+    def _revive(self) -> None:
+        """Replaces DuckDB's instance if it refuses all statements. The copies that it had attached fail at their next
+        use, and are made again."""
+        with self._calls.one(), self._lock:
+            if self._database is None:
+                return
+            try:
+                self._database.execute("SELECT 1").fetchall()
+            except Exception:            # noqa: BLE001 - whatever DuckDB calls it
+                self._database, self._functions, self._idle = None, None, []
+                self._printed.clear()                        # the texts name functions of that instance
 
     def _connect(self) -> duckdb.DuckDBPyConnection:
         import duckdb
@@ -195,7 +255,11 @@ class VectorExecutor:
         if self._thread_count:
             config["threads"] = self._thread_count
         connection = duckdb.connect(":memory:", config=config)
+        folders = ", ".join("'" + os.path.join(folder, "").replace("'", "''") + "'"
+                            for folder in (self._copy_folder, self._temporary_folder)
+                            if folder and folder.isprintable())
         for setting in ("TimeZone = 'UTC'", "max_expression_depth = 5000", "order_by_non_integer_literal = true",
+                        f"allowed_directories = [{folders}]", "checkpoint_on_detach = 'DISABLED'",
                         "enable_external_access = false", "lock_configuration = true"):
             connection.execute(f"SET GLOBAL {setting}")  # a plain SET would not apply to the connection's cursors
         return connection

@@ -1,7 +1,9 @@
 """The rows of a statement that DuckDB runs: Arrow batches as they come, or Python rows made of them."""
 from __future__ import annotations
 
+import json
 import math
+import re
 import weakref
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
@@ -20,6 +22,18 @@ if TYPE_CHECKING:
 
     from phantomdb.core.query.vector.connections import DuckConnection
     from phantomdb.core.query.vector.watch import Calls, Watch
+
+# A reader of Arrow passes on only the text of DuckDB's error.
+_OF_STORAGE = re.compile(r"(?i)\b(IO|Fatal|Internal|Serialization|Catalog|Binder|Data ?Corruption) ?(Error|Exception)")
+
+
+class StorageFailed(PhantomError):
+    """DuckDB has failed in a way that a column copy may have caused. The statement can be run from the rows."""
+
+
+def is_fatal(error: Exception) -> bool:
+    """Whether DuckDB may refuse all further statements, as after a checkpoint that failed."""
+    return type(error).__name__ in ("FatalException", "InternalException") or "has been invalidated" in str(error)
 
 
 class VectorResult(ArrowRows):
@@ -61,19 +75,23 @@ class VectorResult(ArrowRows):
     @property
     def first_rows(self) -> float:
         """The row count of the first table; infinite if it is unknown."""
-        slots = self._connection.slots
-        count = slots[0].rows() if slots else None
+        count = self._connection.first_rows()
         return math.inf if count is None else count
 
     def cancel(self) -> None:
         """From any thread."""
         self._watch.cancellation.cancel()
 
-    def profile(self, sql: str, parameters: Sequence[Any]) -> str:
-        """Runs the text and returns DuckDB's profile, as JSON."""
-        text: str = self._call(lambda: self._connection.cursor.execute(
-            f"EXPLAIN (ANALYZE, FORMAT JSON) {sql}", list(parameters) or None).fetchall())[0][1]
-        return text
+    def profile(self, sql: str, parameters: Sequence[Any]) -> dict[str, Any]:
+        """Runs the text and returns DuckDB's profile."""
+        def run(before: str) -> list[Any]:
+            text = before + self._connection.whole_text(sql)
+            return list(self._call(lambda: self._connection.cursor.execute(text, list(parameters) or None).fetchall()))
+
+        report: dict[str, Any] = json.loads(run("EXPLAIN (ANALYZE, FORMAT JSON) ")[0][1])
+        if "operator" not in report:                         # DuckDB has answered from the statistics of a copy
+            return {"operator": [{"type": "RESULT", "extra_info": {}, "intermediate_rows": len(run("")), "timing": 0}]}
+        return report
 
     def _call(self, function: Callable[[], Any]) -> Any:
         def translated() -> Any:
@@ -92,8 +110,17 @@ class VectorResult(ArrowRows):
     def _translate(self, error: Exception) -> BaseException:
         if self._watch.is_closing:
             return database_closed()
-        return (self._connection.failure() or (error if isinstance(error, PhantomError) else None)
-                or self._watch.cancellation.reason() or translate(error))
+        known = (self._connection.failure() or (error if isinstance(error, PhantomError) else None)
+                 or self._watch.cancellation.reason())
+        if known is not None:
+            return known
+        translated = translate(error)
+        holder = self._connection.holder
+        if type(translated) is PhantomError and (holder is not None or is_fatal(error)):
+            if holder is not None and _OF_STORAGE.search(f"{type(error).__name__} {error}"):
+                holder.fail(error)
+            return StorageFailed(str(translated))
+        return translated
 
     def _next(self) -> pa.RecordBatch | None:
         """The next batch of DuckDB; None at the end."""

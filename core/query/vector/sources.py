@@ -1,8 +1,9 @@
 """What the vector executor may scan: the transaction's own snapshot, its uncommitted writes included.
 
     few rows               selected by a key or an index: the row executor fetches them
+    a column copy          if the table has one with these columns (core/query/copies)
     other rows             as table_reading.py reads them: all, or those in a range of the primary key
-    AS OF SYSTEM TIME      rows of an earlier moment
+    AS OF SYSTEM TIME      the same, for an earlier moment
     a virtual table        made from the catalog
 """
 from __future__ import annotations
@@ -12,15 +13,18 @@ from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.query import context, plan
 from phantomdb.core.query.cancellation import Cancellation
+from phantomdb.core.query.copies import keeper
+from phantomdb.core.query.copies.reading import CopyReading
 from phantomdb.core.query.errors import QueryError, UndefinedTable
 from phantomdb.core.query.planning.access import Access, choose
 from phantomdb.core.query.planning.optimizer import conjunction
 from phantomdb.core.query.rows.evaluate import compile_expression
-from phantomdb.core.query.vector.table_reading import read_scan
+from phantomdb.core.query.vector.connections import DuckConnection, StoredTable, Stream
+from phantomdb.core.query.vector.table_reading import TableReading, projection_of
 from phantomdb.core.tables.index_layout import ByteRange
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
@@ -31,7 +35,7 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
     from phantomdb.core.query.fast.prepared import PreparedQueries
-    from phantomdb.core.query.vector.connections import Stream
+    from phantomdb.core.query.vector.lower import InputTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +47,15 @@ class _Part:
     rows: plan.Query | None
 
 
+@dataclass(frozen=True, slots=True)
+class Way:
+    """How a scan was served, for EXPLAIN."""
+
+    scan: plan.Scan
+    text: str
+    stored: StoredTable | None = None
+
+
 class TransactionSource:
     """What a statement of one transaction may scan."""
 
@@ -51,8 +64,17 @@ class TransactionSource:
         self.prepared, self.engine = prepared, prepared.engine
         self.rows, self.database, self._parameters = rows, database, parameters
         self._check = (context.current().cancellation or Cancellation()).check
+        self._copies: CopyReading | None = None
+        self._tables: Sequence[InputTable] = ()
+        self.ways: list[Way] = []
 
-    def scan(self, node: plan.Scan | plan.VirtualTable, conditions: Sequence[plan.Expression]) -> pa.Table | Stream:
+    def begin(self, connection: DuckConnection | None, tables: Sequence[InputTable]) -> None:
+        copies = self.engine.copies
+        self._copies = CopyReading(copies, connection, self._check) if connection and copies.is_allowed else None
+        self._tables, self.ways = tables, []
+
+    def scan(self, node: plan.Scan | plan.VirtualTable, conditions: Sequence[plan.Expression]
+             ) -> pa.Table | Stream | StoredTable:
         """The columns of the node in their order; see connections.TableProvider."""
         if isinstance(node, plan.VirtualTable):
             return self._virtual(node)
@@ -62,11 +84,42 @@ class TransactionSource:
             raise UndefinedTable(f'relation "{name}" did not exist at that moment', table=name)
         layout = rows.layout(node.table)
         part = self._part(node, layout, conditions) if conditions else None
-        if part is not None and part.rows is not None and rows is self.rows and (
-                table := self._selected(part.rows)) is not None:
+        if part is not None and part.rows is not None and (table := self._selected(part.rows, rows)) is not None:
+            index = part.access.index
+            self.ways.append(Way(node, "rows by the primary key" if index is None else f"rows by index {index.name}"))
             return table
         key_range = None if part is None else self._range(part.access, layout)
-        return read_scan(self.engine, rows, node, self._check, key_range, is_past=rows is not self.rows)
+        data = self._many(node, rows, layout, key_range)
+        if isinstance(data, StoredTable):
+            rows.space.cover(*(key_range or layout.range()))
+            beside = "" if data.hidden is None else f", but {data.hidden.num_rows:,} of its rows from the store"
+            self.ways.append(Way(node, f"column copy of {layout.table.name}{beside}", data))
+        else:
+            self.ways.append(Way(node, f"rows of {layout.table.name}{'' if key_range is None else ' in a range'}"))
+        return data
+
+    def _many(self, node: plan.Scan, rows: RowTransaction, layout: TableLayout, key_range: ByteRange | None
+              ) -> pa.Table | Stream | StoredTable:
+        copies, sources = self._copies, [item.source for item in node.columns]
+        if copies is not None and (stored := copies.scan(rows, layout, sources)) is not None:
+            return stored
+        figures, is_present = self.engine.figures, rows is self.rows
+        row_count = max(1, round(figures.of(layout.table).row_count))
+        reading = TableReading(layout, rows, projection_of(layout, node), key_range or layout.range(), self._check,
+                               row_count, partial(figures.seen, node.table) if is_present and not key_range else None)
+        if key_range is not None and (table := reading.table()) is not None:
+            return table                                     # a small part is no reason to copy the whole
+        if copies is not None and is_present and row_count >= keeper.FEWEST_ROWS and (
+                copies.missed(rows, layout, self._all_sources(node.table))
+                and (stored := copies.scan(rows, layout, sources)) is not None):
+            return stored
+        table = reading.table() if key_range is None else None
+        return reading.stream() if table is None else table
+
+    def _all_sources(self, table: int) -> list[plan.Source]:
+        """What the statement reads of a table in all its scans."""
+        return [item.source for other in self._tables if isinstance(other.node, plan.Scan)
+                and other.node.table == table and other.node.as_of is None for item in other.node.columns]
 
     def _virtual(self, node: plan.VirtualTable) -> pa.Table:
         """A table made from the catalog."""
@@ -105,15 +158,16 @@ class TransactionSource:
             condition = conjunction(conditions)
             assert condition is not None
             columns = tuple(item.column for item in node.columns)
-            query = plan.Query(plan.Filter(node, condition), tuple(column.name for column in columns), columns)
+            query = plan.Query(plan.Filter(replace(node, as_of=None), condition),
+                               tuple(column.name for column in columns), columns)
             return _Part(access, None if access.is_everything else query)
         return self.prepared.derived(node, make)
 
-    def _selected(self, query: plan.Query) -> pa.Table | None:
+    def _selected(self, query: plan.Query, rows: RowTransaction) -> pa.Table | None:
         """The rows that a key or an index selects; None if there are too many."""
         from phantomdb.core.query.vector.arrow_rows import table_of
-        prepared = self.prepared.of(query, self.rows.catalog)
-        selected = prepared.rows(self.rows.transaction.core, self._parameters, rows=self.rows, check=self._check)
+        prepared = self.prepared.of(query, rows.catalog)
+        selected = prepared.rows(rows.transaction.core, self._parameters, rows=rows, check=self._check)
         if selected is None:
             return None
         if not query.columns:

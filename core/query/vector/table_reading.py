@@ -1,10 +1,9 @@
-"""Columns of a table as Arrow: those in memory, or read from its rows.
+"""Columns of a table as Arrow, read from its rows.
 
-    columns in memory      the table has not changed since they were read, and this transaction wrote nothing
     a table                what fits EAGER_BYTES is read at once
     a stream               all else is read while its reader asks for it, a batch at a time
 
-core/_ext/rows/arrow_reader decodes rows without the GIL. A read counts for validation even when the cache answers it.
+core/_ext/rows/arrow_reader decodes rows without the GIL.
 """
 from __future__ import annotations
 
@@ -12,15 +11,13 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.arrow_reader import FROM_KEY, FROM_RECORD, FROM_ROW_KEY, ArrowColumn, ArrowReader
-from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.values.field_path import FieldPath
-from phantomdb.core.catalog.keys import ROWS_PREFIX
+from phantomdb.core.catalog.keys import ID_BYTES
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import NumericTooWide
 from phantomdb.core.query.values.field_values import field_reader
 from phantomdb.core.query.vector.casts import FREE_SCALE
-from phantomdb.core.query.vector.column_cache import CachedColumn, Fits
 from phantomdb.core.query.vector.connections import Stream
 from phantomdb.core.tables.indexes import scan_index
 from phantomdb.core.tables.index_layout import ByteRange
@@ -31,105 +28,63 @@ from phantomdb.core.values import BYTES, Kind, Type
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core.query.engine import QueryEngine
-
 DECIMAL_DIGITS = 38
-ID_BYTES = 4
-EAGER_BYTES = 8 << 20                # of a table, or a part of it, that is not kept
+EAGER_BYTES = 8 << 20                # of a table, or a part of it
 
 Projection = Sequence[tuple[plan.Source, Type]]  # stored columns and their types
 
 
-def read_scan(engine: QueryEngine, rows: RowTransaction, scan: plan.Scan, check: Callable[[], None],
-              key_range: ByteRange | None = None, *, is_past: bool = False) -> pa.Table | Stream:
-    """The columns of a scan in their order, of all rows or those in a `key_range`. `check` is called for each batch;
-    `is_past`: the rows are those of an earlier moment, and are not cached."""
-    layout = rows.layout(scan.table)
-    projection = [(item.source, item.column.type) for item in scan.columns]
-    if not projection:                                       # one column is needed for the row count
-        source = layout.table.primary_key[0] if not layout.has_hidden_key else plan.ROW_KEY
-        projection = [(source, BYTES if source == plan.ROW_KEY else layout.table.column_by_id(source).type)]
-    reading = TableReading(layout, rows, projection, key_range or layout.range(), check,
-                           max(1, round(engine.figures.of(layout.table).row_count)))
-    if is_past or rows.transaction.core.write_count or layout.expiry is not None:
-        table = reading.table(_is_small)
-        return reading.stream() if table is None else table
-    return _cached_columns(engine, reading, key_range is not None)
+def projection_of(layout: TableLayout, scan: plan.Scan) -> Projection:
+    if scan.columns:
+        return [(item.source, item.column.type) for item in scan.columns]
+    source = layout.table.primary_key[0] if not layout.has_hidden_key else plan.ROW_KEY  # for the row count
+    return [(source, BYTES if source == plan.ROW_KEY else layout.table.column_by_id(source).type)]
 
 
-def _cached_columns(engine: QueryEngine, reading: TableReading, is_part: bool) -> pa.Table | Stream:
-    from phantomdb.core.query.vector.values import arrow_type
-    cache, rows, layout = engine.columns, reading.rows, reading.layout
-    rows.space.cover(*reading.range)
-    keys = KeySpace(engine.store.engine, ROWS_PREFIX)
-    start, stop = layout.range()
-    types = dict(reading.projection)
-    columns = [CachedColumn(source, arrow_type(type_)) for source, type_ in reading.projection]
-    snapshot = rows.transaction.snapshot_timestamp
-
-    def is_unchanged(older: int, newer: int) -> bool:
-        return not keys.changed_since(older, start, stop)
-
-    def read(missing: Sequence[CachedColumn], fits: Fits) -> pa.Table | None:
-        return reading.of([(column.source, types[column.source]) for column in missing]).table(fits)
-
-    if is_part:                                          # a small range is read alone, to avoid caching a large table
-        table = cache.find(layout.table.id, columns, snapshot, is_unchanged)
-        if table is None:
-            table = reading.table(_is_small)
-        if table is not None:
-            return table
-    table = cache.get(layout.table.id, columns, snapshot, is_unchanged, read)
-    return reading.stream(lambda size: cache.measured(layout.table.id, size)) if table is None else table
+def expired_keys(layout: TableLayout, rows: RowTransaction) -> list[bytes]:
+    """The row keys of expired rows that have not been removed yet."""
+    if layout.expiry is None:
+        return []
+    return [row_key for index, (start, stop) in layout.expiry.expired(rows.now)
+            for row_key in scan_index(rows, index, start, stop) if rows.get(layout, row_key) is None]
 
 
 class TableReading:
-    """Columns of a table between two keys. They can be read any number of times."""
+    """Columns of a table between two keys. They can be read any number of times. `check` is called for each batch;
+    `seen` with the number of rows, once they are all read."""
 
     def __init__(self, layout: TableLayout, rows: RowTransaction, projection: Projection, range_: ByteRange,
-                 check: Callable[[], None], row_count: int) -> None:
+                 check: Callable[[], None], row_count: int, seen: Callable[[int], None] | None = None) -> None:
         self.layout, self.rows, self.projection, self.range = layout, rows, projection, range_
-        self._check, self._row_count = check, row_count
+        self._check, self._row_count, self._seen = check, row_count, seen
         # of numerics without a declared scale: DuckDB rounds to the smaller scale when it combines two
         self._scales: dict[plan.Source, int] = {}
         self._least_scale = FREE_SCALE
 
-    def of(self, projection: Projection) -> TableReading:
-        """Other columns of all rows."""
-        return TableReading(self.layout, self.rows, projection, self.layout.range(), self._check, self._row_count)
-
-    def table(self, fits: Fits) -> pa.Table | None:
-        """All of it; None: it does not fit."""
+    def table(self) -> pa.Table | None:
+        """All of it; None: it is larger than EAGER_BYTES."""
         import pyarrow as pa
         while True:
             batches, size = [], 0
             try:
                 for batch in self._batches():
                     size += batch.nbytes
-                    if not fits(size):
+                    if size > EAGER_BYTES:
                         return None
                     batches.append(batch)
                 return pa.Table.from_batches(batches, self._schema())
             except _OtherScale:
                 continue
 
-    def stream(self, at_end: Callable[[int], None] | None = None) -> Stream:
-        """A stream that decodes one batch at a time, on demand. `at_end` is called with the total bytes."""
+    def stream(self) -> Stream:
+        """A stream that decodes one batch at a time, on demand."""
         free = [(source, type_) for source, type_ in self.projection if _is_free(type_) or (
             isinstance(source, plan.FieldSource) and type_.kind not in (Kind.ANY, Kind.JSON))]
         if free:                                             # the scan cannot restart once DuckDB has begun
             first = TableReading(self.layout, self.rows, free, self.range, self._check, self._row_count)
             first.measure()
             self._scales, self._least_scale = first._scales, first._least_scale
-
-        def batches() -> Iterator[pa.RecordBatch]:
-            size = 0
-            for batch in self._batches():
-                size += batch.nbytes
-                yield batch
-            if at_end is not None:
-                at_end(size)
-        return Stream(self._schema(), self._row_count, batches)
+        return Stream(self._schema(), self._row_count, self._batches)
 
     def measure(self) -> None:
         """Reads everything, to find the scales of numerics and to check the types of fields."""
@@ -148,7 +103,7 @@ class TableReading:
         return pa.schema(reader)
 
     def _columns(self) -> list[ArrowColumn]:
-        return [_arrow_column(self.layout, source, type_, self._scales.get(source, self._least_scale))
+        return [arrow_column(self.layout, str(source), source, type_, self._scales.get(source, self._least_scale))
                 for source, type_ in self.projection]
 
     def _reader(self, columns: Sequence[ArrowColumn]) -> ArrowReader:
@@ -158,12 +113,14 @@ class TableReading:
     def _batches(self) -> Iterator[pa.RecordBatch]:
         """_OtherScale: read again."""
         import pyarrow as pa
-        expired = self._expired()
+        expired = expired_keys(self.layout, self.rows)
         columns = self._columns()
         row_key = [ArrowColumn("row key", FROM_ROW_KEY, 0, int(Kind.BYTES))] if expired else []
+        count = 0
         try:
             for batch in self._reader([*columns, *row_key]):
                 self._check()
+                count += len(batch)
                 record_batch = pa.record_batch(batch)
                 yield _without(record_batch, expired) if expired else record_batch
         except InvalidArgument:
@@ -177,18 +134,8 @@ class TableReading:
                                      "digits, which this query does not support") from None
             self._scales |= needed
             raise _OtherScale from None
-
-    def _expired(self) -> list[bytes]:
-        """The row keys of expired rows that have not been removed yet."""
-        if self.layout.expiry is None:
-            return []
-        return [row_key for index, (start, stop) in self.layout.expiry.expired(self.rows.now)
-                for row_key in scan_index(self.rows, index, start, stop)
-                if self.rows.get(self.layout, row_key) is None]
-
-
-def _is_small(size: int) -> bool:
-    return size <= EAGER_BYTES
+        if self._seen is not None:
+            self._seen(count)
 
 
 def _without(batch: pa.RecordBatch, row_keys: Sequence[bytes]) -> pa.RecordBatch:
@@ -210,10 +157,10 @@ def _is_free(type_: Type) -> bool:
     return type_.kind is Kind.DECIMAL and (type_.precision is None or type_.precision > DECIMAL_DIGITS)
 
 
-def _arrow_column(layout: TableLayout, source: plan.Source, type_: Type, scale: int) -> ArrowColumn:
-    name = str(source)
+def arrow_column(layout: TableLayout, name: str, source: plan.Source, type_: Type, scale: int) -> ArrowColumn:
+    """`scale`: for a numeric without a declared one."""
     if isinstance(source, plan.FieldSource):
-        return _field_column(layout, source, scale)
+        return _field_column(layout, name, source, scale)
     if source == plan.ROW_KEY:
         return ArrowColumn(name, FROM_ROW_KEY, 0, int(Kind.BYTES))
     table = layout.table
@@ -223,13 +170,13 @@ def _arrow_column(layout: TableLayout, source: plan.Source, type_: Type, scale: 
                   table.column_by_id(source).missing)
 
 
-def _field_column(layout: TableLayout, source: plan.FieldSource, scale: int) -> ArrowColumn:
+def _field_column(layout: TableLayout, name: str, source: plan.FieldSource, scale: int) -> ArrowColumn:
     table, type_ = layout.table, source.type
     is_key = source.stored in table.primary_key
     position = (table.primary_key if is_key else table.record_columns).index(source.stored)
     default = field_reader(source.path, type_, source.reading)(table.column_by_id(source.stored).missing)
     element = None if type_.element is None else _typed("item", FROM_RECORD, position, type_.element, scale)
-    return ArrowColumn(".".join(source.path), FROM_KEY if is_key else FROM_RECORD, position, int(type_.kind),
+    return ArrowColumn(name, FROM_KEY if is_key else FROM_RECORD, position, int(type_.kind),
                        type_.bits or 64, DECIMAL_DIGITS, scale, element, default,
                        FieldPath(source.path, type_.kind, source.path, source.reading))
 

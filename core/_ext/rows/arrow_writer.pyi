@@ -1,0 +1,16 @@
+"""Arrow columns as what the store keeps of rows: keys, records and index entries."""
+from collections.abc import Iterable, Sequence
+
+import pyarrow as pa
+
+from phantomdb.core._ext.rows.packed_pairs import PackedPairs
+from phantomdb.core._ext.rows.row_format import ColumnIndex, RowFormat
+
+def value_bytes(kind: int, values: list[object]) -> list[bytes | None]:
+    """Values of one kind as a record holds them; None stays None."""
+
+def encode_rows(form: RowFormat, columns: Sequence[pa.Array], row_count: int, first_row_id: int, rows: PackedPairs,
+                indexes: Iterable[tuple[ColumnIndex, PackedPairs]]) -> None:
+    """Appends (key, record) of each row to `rows`, and its entries to the pairs of the indexes. `columns`: all of the
+    table, each in the Arrow type of its own type, or binary, of value_bytes(); uuids may be canonical text.
+    `first_row_id`: for a table with a hidden key. ValueError: a column has another type or length."""

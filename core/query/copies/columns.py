@@ -1,0 +1,137 @@
+"""What a copy holds of a table: its columns, and their values as Arrow.
+
+    high, low      the row's key as a number (core/_ext/rows/row_identity.pxd), by which a changed row is found
+    v0, v1, ...    stored columns and fields of documents, in the types that the lowering expects
+"""
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, NamedTuple
+
+from phantomdb.core._ext.rows.arrow_reader import FROM_IDENTITY, ArrowColumn, ArrowReader
+from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.catalog.keys import ID_BYTES
+from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.query import plan
+from phantomdb.core.values import BYTES, Kind, Type
+
+if TYPE_CHECKING:
+    import pyarrow as pa
+
+    from phantomdb.core._ext.storage.scan import Scan
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.planning.figures import TableFigures
+    from phantomdb.core.tables.layout import TableLayout
+
+IDENTITY = ("high", "low")
+NARROW_BYTES = 24                    # a column whose values are larger on average is copied only when a query reads it
+UNASKED_COLUMNS = 64                 # at most so many are copied before a query reads them
+_OF_ANY_SIZE = frozenset({Kind.TEXT, Kind.BYTES, Kind.JSON, Kind.ANY, Kind.ARRAY})
+
+
+class ColumnKey(NamedTuple):
+    """All that the values of a copied column depend on, besides the rows. A definition that changes one of these makes
+    it another column."""
+
+    source: plan.Source
+    stored_type: Type
+    missing: str                     # the value of rows that were written before the column was added
+
+    @property
+    def type(self) -> Type:
+        return self.source.type if isinstance(self.source, plan.FieldSource) else self.stored_type
+
+
+class CopiedColumn(NamedTuple):
+    name: str                        # in DuckDB
+    scale: int                       # of a numeric without a declared one
+
+
+Columns = Mapping[ColumnKey, CopiedColumn]
+
+
+class Unfit(Exception):
+    """A value does not fit its column: it is infinite, has too many digits, or is a field of another type. `scale`: the
+    one that would help; 0 if none does."""
+
+    def __init__(self, key: ColumnKey, scale: int) -> None:
+        super().__init__(key, scale)
+        self.key, self.scale = key, scale
+
+
+def key_of(table: Table, source: plan.Source) -> ColumnKey | None:
+    """None: the table has no such column."""
+    if source == plan.ROW_KEY:
+        return ColumnKey(source, BYTES, "")
+    number = source.stored if isinstance(source, plan.FieldSource) else source
+    for column in table.columns:
+        if column.id == number:
+            return ColumnKey(source, column.type, repr(column.missing))
+    return None
+
+
+def is_current(table: Table, key: ColumnKey) -> bool:
+    return key_of(table, key.source) == key
+
+
+def narrow_columns(table: Table, figures: TableFigures) -> list[ColumnKey]:
+    """The columns that cost little to copy, so that the next query finds them."""
+    def is_narrow(number: int, type_: Type) -> bool:
+        if type_.kind not in _OF_ANY_SIZE:
+            return True
+        statistics = figures.column(number)
+        return statistics is not None and statistics.average_bytes <= NARROW_BYTES
+
+    keys = [key_of(table, column.id) for column in table.columns[:UNASKED_COLUMNS]
+            if not table.is_flexible and is_narrow(column.id, column.type)]
+    return [key for key in keys if key is not None]
+
+
+def row_bytes(keys: Iterable[ColumnKey], figures: TableFigures, stored_bytes: float) -> float:
+    """An estimate for one row of the copy, before compression. `stored_bytes`: of a row in the store."""
+    fixed, texts = 16.0, 0.0
+    for key in keys:
+        fixed += 16 if key.type.kind in _OF_ANY_SIZE else 8
+        if key.type.kind in _OF_ANY_SIZE:
+            statistics = figures.column(key.source) if isinstance(key.source, int) else None
+            texts += stored_bytes if statistics is None else statistics.average_bytes
+    return fixed + min(texts, stored_bytes)
+
+
+class ColumnReader:
+    """Rows as Arrow batches with the identity and these columns. Unfit."""
+
+    def __init__(self, layout: TableLayout, columns: Columns, secret: bytes) -> None:
+        from phantomdb.core.query.vector.table_reading import arrow_column
+        self._layout, self._keys, self._secret = layout, list(columns), secret
+        self._columns = [ArrowColumn(name, FROM_IDENTITY, half, int(Kind.INT)) for half, name in enumerate(IDENTITY)]
+        self._columns += [arrow_column(layout, column.name, key.source, key.type, column.scale)
+                          for key, column in columns.items()]
+
+    def schema(self) -> pa.Schema:
+        import pyarrow as pa
+        return pa.schema(self._reader([]))
+
+    def batches(self, rows: Scan | list[tuple[bytes, bytes]]) -> Iterator[pa.RecordBatch]:
+        import pyarrow as pa
+        reader = self._reader(rows)
+        try:
+            yield from map(pa.record_batch, reader)
+        except (InvalidArgument, FieldMismatch):
+            position = reader.failed_column
+            raise Unfit(self._keys[position - len(IDENTITY)], self._columns[position].needed_scale) from None
+
+    def table(self, keys: Sequence[bytes], records: Sequence[bytes | None]) -> pa.Table:
+        """The rows that have a record."""
+        import pyarrow as pa
+        rows = [(key, record) for key, record in zip(keys, records, strict=True) if record is not None]
+        return pa.Table.from_batches(list(self.batches(rows)), None if rows else self.schema())
+
+    def _reader(self, rows: Scan | list[tuple[bytes, bytes]]) -> ArrowReader:
+        layout = self._layout
+        return ArrowReader(rows, ID_BYTES, layout.keys.codec, layout.record_codec, self._columns, secret=self._secret)
+
+
+def identities(layout: TableLayout, keys: Sequence[bytes], secret: bytes) -> pa.Table:
+    """The identity of each of these keys."""
+    return ColumnReader(layout, {}, secret).table(keys, [b""] * len(keys))

@@ -1,0 +1,24 @@
+"""What the copies need of the QueryEngine that owns them."""
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.planning.figures import FiguresCache
+    from phantomdb.core.query.vector.executor import VectorExecutor
+    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.tables.rows import TableStore
+
+
+class Host(Protocol):
+    store: LocalStore
+    tables: TableStore
+
+    @property
+    def figures(self) -> FiguresCache: ...
+
+    @property
+    def vector(self) -> VectorExecutor: ...
+
+    @property
+    def temporary_folder(self) -> str | None: ...

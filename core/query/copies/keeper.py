@@ -1,0 +1,365 @@
+"""The copies of one database: which tables get one, and their upkeep.
+
+A table gets a copy with its second scan, and a new one when a query reads a column that it lacks. If a copy cannot be
+made, or is lost before it has paid off, the table needs twice as many scans for the next.
+
+One thread follows the changes, brings copies forward that fall far behind, saves them, and discards those of no use.
+Commits know nothing of all this.
+"""
+from __future__ import annotations
+
+import contextlib
+import os
+import threading
+import time
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.dataclass import dataclass, field
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core.catalog.keys import ROWS_PREFIX
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.query.copies import files
+from phantomdb.core.query.copies.changes import ChangedKeys
+from phantomdb.core.query.copies.columns import ColumnKey, key_of
+from phantomdb.core.query.copies.copy import ColumnCopy
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.copies.making import Making
+    from phantomdb.core.query.copies.host import Host
+    from phantomdb.core.query.plan import Source
+    from phantomdb.core.query.vector.connections import DuckConnection
+
+FEWEST_ROWS = 2000                   # smaller tables are read from their rows in less time than a statement takes
+LEAST_MEMORY_BYTES = 64 << 20        # of query_memory_bytes; DuckDB needs as much to write and read its tables
+SCANS = 2                            # before a table gets a copy
+MOST_SCANS = 256
+PAID_OFF = 4                         # statements that a copy must serve to be worth its making
+MOST_ASKED = 128                     # columns and fields that a new copy takes over from the last
+CHANGED_SHARE = 0.2                  # of its rows; with more changes a new copy is cheaper
+FEW_CHANGES = 2000                   # ... but so many are always applied
+DEAD_SHARE = 0.5                     # of its rows; with more deleted ones it is written anew
+PENDING_CHANGES = 20_000             # more are applied without waiting for a query
+UNUSED_CHANGES = 100_000             # the feed is closed after these, and half as many as the copies have rows
+TICK_S = 0.25
+SAVE_S = 30.0
+STOP_S = 10.0
+
+
+@dataclass(slots=True)
+class _Demand:
+    """What the queries of one table have needed."""
+
+    scans: int = 0                                           # that no copy served, since the last one was begun
+    needed: int = 0
+    asked: dict[ColumnKey, None] = field(default_factory=dict)
+    unfit: set[ColumnKey] = field(default_factory=set)       # columns that the last copy could not hold
+    making: Making | None = None
+
+    def slow_down(self) -> None:
+        self.needed = min(2 * self.needed, MOST_SCANS)
+
+
+class ColumnCopies:
+    """Thread safe. A copy's lock is taken before `_mutex`."""
+
+    def __init__(self, engine: Host) -> None:
+        self._engine, self._store = engine, engine.store
+        options = self._store.options
+        self.is_allowed = options.column_cache_bytes > 0 and options.query_memory_bytes >= LEAST_MEMORY_BYTES
+        self.changes = ChangedKeys(self._store)
+        self._rows = KeySpace(self._store.engine, ROWS_PREFIX)
+        self._folder = files.CopyFolder(self._store) if options.file_system is None else None
+        self._mutex = threading.Lock()
+        self._making_lock = threading.Lock()                 # one copy is made at a time
+        self._copies: dict[int, ColumnCopy] = {}
+        self._discarded: list[ColumnCopy] = []               # still attached
+        self._demands: dict[int, _Demand] = {}
+        self._thread: threading.Thread | None = None
+        self._stopped = threading.Event()
+        self.made_count = 0
+        self.last_error: str | None = None
+        if self._folder is not None:
+            self._adopt(self._folder)
+
+    def _adopt(self, folder: files.CopyFolder) -> None:
+        for description in folder.descriptions():
+            if description.table in self._copies or not self._store.options.column_cache_bytes:
+                folder.remove(description.name)
+                continue
+            copy = self._copies[description.table] = ColumnCopy(description, folder.file(description.name), folder)
+            copy.saved_timestamp, copy.served_count = copy.timestamp, PAID_OFF
+            self.changes.resume(copy.table, copy.timestamp)
+        if self._copies:
+            self.changes.advance(0)
+            self._start()
+
+    def of(self, table: int) -> ColumnCopy | None:
+        return self._copies.get(table) if self.is_allowed else None
+
+    def has(self, table: Table, sources: Sequence[Source]) -> bool:
+        """Whether the table has a copy with these columns."""
+        copy = self.of(table.id)
+        return copy is not None and all(key_of(table, source) in copy.columns for source in sources)
+
+    def all(self) -> list[ColumnCopy]:
+        with self._mutex:
+            return list(self._copies.values())
+
+    # ---------------------------------------------------------------- new copies
+
+    def missed(self, table: int, keys: Sequence[ColumnKey]) -> Making | None:
+        """Notes a scan that no copy served. Returns the copy that is being made, if one is."""
+        with self._mutex:
+            demand, copy = self._demand(table), self._copies.get(table)
+            if len(demand.asked) > MOST_ASKED:
+                demand.asked.clear()
+            demand.asked.update(dict.fromkeys(keys))
+            if demand.making is None:
+                demand.scans += 1
+                is_new = copy is not None and demand.needed <= SCANS and demand.unfit.isdisjoint(keys)
+                if is_new or demand.scans >= demand.needed:
+                    self._begin(table, demand)
+            return demand.making
+
+    def _demand(self, table: int) -> _Demand:
+        if table not in self._demands:
+            copy = self._copies.get(table)
+            self._demands[table] = _Demand(needed=SCANS, asked={} if copy is None else dict.fromkeys(copy.columns))
+        return self._demands[table]
+
+    def _begin(self, table: int, demand: _Demand) -> None:
+        from phantomdb.core.query.copies.making import Making
+        if not self._stopped.is_set():
+            making = Making(table, list(demand.asked))
+            with contextlib.suppress(RuntimeError):          # no more threads, or Python is ending
+                threading.Thread(target=self._make, args=(making, demand), name="phantomdb-copy-making",
+                                 daemon=True).start()
+                demand.scans, demand.making = 0, making
+                self._start()
+
+    def _make(self, making: Making, demand: _Demand) -> None:
+        from phantomdb.core.query.copies.making import Places
+        copy = None
+        try:
+            with self._making_lock, self._work() as connection, self.changes.begin(making.table) as snapshot:
+                if self._stopped.is_set():
+                    return
+                filled = making.run(self._engine, connection, snapshot, Places(self._engine, self._folder, self.all()))
+                if filled.path is not None:
+                    self._save(filled, connection)
+                copy = filled
+        except Exception as error:       # noqa: BLE001 - whatever it is, queries read the rows
+            self._note(error)
+        finally:
+            self._end(making, demand, copy)
+            making.has_ended.set()
+
+    def _end(self, making: Making, demand: _Demand, copy: ColumnCopy | None) -> None:
+        with self._mutex:
+            replaced = making.copy if copy is None else self._copies.get(making.table)
+            if copy is not None:
+                self._copies[making.table] = copy
+                self.made_count += 1
+            if copy is None or not making.unfit.isdisjoint(making.asked):
+                demand.slow_down()
+            demand.making, demand.unfit = None, making.unfit
+            demand.asked = {key: None for key in demand.asked if key not in making.unfit}
+            if making.table not in self._copies:
+                self.changes.forget(making.table)
+        if replaced is not None:
+            with replaced.lock:
+                self.discard(replaced)
+
+    # ---------------------------------------------------------------- with the lock of a copy
+
+    def catch_up(self, copy: ColumnCopy, timestamp: int) -> set[bytes] | None:
+        """Brings a copy to a later timestamp, if it may move. Returns the keys in which it still differs from that
+        moment; None: it cannot serve that moment."""
+        keys = self.changes.between(copy.table, copy.timestamp, timestamp, copy.row_count)
+        if timestamp <= copy.timestamp:
+            return keys
+        if keys is None or len(keys) > self.most_changes(copy):
+            self.discard(copy)
+            return None
+        if keys and (copy.blocking_readers or not copy.is_writable):
+            copy.is_contended = bool(copy.blocking_readers) and copy.is_writable
+            return keys
+        if keys:
+            self._bring_forward(copy, timestamp, sorted(keys))
+        else:
+            copy.timestamp = timestamp
+        return None if copy.is_discarded else set()
+
+    @staticmethod
+    def most_changes(copy: ColumnCopy) -> int:
+        return max(FEW_CHANGES, round(copy.row_count * CHANGED_SHARE))
+
+    def _bring_forward(self, copy: ColumnCopy, timestamp: int, keys: Sequence[bytes]) -> None:
+        tables = self._engine.tables
+        with self.guarded(copy), self._work() as connection, self._rows.snapshot_at(timestamp) as snapshot:
+            table = tables.catalogs.as_of(timestamp).get(copy.table)
+            if not isinstance(table, Table) or table.primary_key != copy.primary_key:
+                self.discard(copy)
+                return
+            copy.attach(connection)
+            copy.bring_forward(connection, tables.layouts.of(table), snapshot, keys)
+
+    def _save(self, copy: ColumnCopy, connection: DuckConnection) -> None:
+        copy.checkpoint(connection)
+        if copy.folder is not None:
+            self._store.sync()           # a power loss must not take commits from the rows that stay in the copy
+            copy.describe()
+
+    @contextlib.contextmanager
+    def guarded(self, copy: ColumnCopy) -> Iterator[None]:
+        """Discards the copy if the block fails. Only an interruption, such as Ctrl-C, is raised again."""
+        try:
+            yield
+        except BaseException as error:
+            self.fail(copy, error)
+            if not isinstance(error, Exception):
+                raise
+
+    def fail(self, copy: ColumnCopy, error: BaseException) -> None:
+        self._note(error)
+        # A copy whose use closing has interrupted is as good as its description says.
+        is_closing = self._store.is_closed or self._stopped.is_set()
+        self.discard(copy, keeps_files=is_closing and copy.saved_timestamp is not None)
+
+    def discard(self, copy: ColumnCopy, *, keeps_files: bool = False) -> None:
+        """Statements that read it go on."""
+        if copy.is_discarded:
+            return
+        copy.is_discarded = True
+        if not keeps_files:
+            copy.remove_files()
+        with self._mutex:
+            self._discarded.append(copy)
+            if self._copies.get(copy.table) is copy:
+                demand = self._demand(copy.table)
+                del self._copies[copy.table]
+                if copy.served_count < PAID_OFF:
+                    demand.slow_down()
+                else:
+                    demand.needed = SCANS
+                if demand.making is None:
+                    self.changes.forget(copy.table)
+
+    def _note(self, error: BaseException) -> None:
+        self.last_error = f"{type(error).__name__}: {error}".splitlines()[0].removesuffix(": ")
+
+    def _work(self) -> contextlib.AbstractContextManager[DuckConnection]:
+        return self._engine.vector.work()
+
+    # ---------------------------------------------------------------- upkeep
+
+    def _start(self) -> None:
+        if self._thread is None:
+            thread = threading.Thread(target=self._run, name="phantomdb-copies", daemon=True)
+            thread.start()
+            self._thread = thread
+
+    def _run(self) -> None:
+        saved_at = time.monotonic()
+        while not self._stopped.wait(TICK_S) and not self._store.is_closed:
+            saves = time.monotonic() - saved_at >= SAVE_S
+            try:
+                self.tend(saves=saves)
+            except PhantomError as error:                    # the store is closing, or has failed
+                self._note(error)
+            if saves:
+                saved_at = time.monotonic()
+
+    def tend(self, *, saves: bool) -> None:
+        """One round of upkeep."""
+        copies = self.all()
+        self.changes.advance(UNUSED_CHANGES + sum(copy.row_count for copy in copies) // 2)
+        catalog = self._engine.tables.catalogs.as_of(0)
+        is_short = self._folder is not None and os.path.isdir(self._folder.path) and not files.has_room(
+            self._folder.path, 0, 0.5)
+        for copy in copies:
+            with copy.lock:
+                if catalog.get(copy.table) is None or (is_short and copy.folder is not None and copy.is_writable):
+                    self.discard(copy)
+                elif not copy.is_discarded:
+                    self._tend(copy, saves=saves)
+        with self._mutex:
+            for table in [table for table, demand in self._demands.items()
+                          if demand.making is None and catalog.get(table) is None]:
+                del self._demands[table]
+        self._detach_discarded()
+
+    def _tend(self, copy: ColumnCopy, *, saves: bool) -> None:
+        pending = self.changes.pending(copy.table, copy.timestamp)
+        if pending is None:
+            self.discard(copy)
+            return
+        until, count = pending
+        saves = saves and copy.folder is not None and copy.is_writable
+        if until > copy.timestamp and (not count or count > PENDING_CHANGES or saves):
+            self.catch_up(copy, until)
+        if copy.is_discarded:
+            return
+        if saves and copy.saved_timestamp != copy.timestamp:
+            with self.guarded(copy):
+                if copy.saved_timestamp is not None:
+                    copy.describe()
+                elif not copy.readers:
+                    with self._work() as connection:
+                        self._save(copy, connection)
+        with self._mutex:
+            demand = self._demand(copy.table)
+            self.changes.trim(copy.table, min(copy.timestamp, (demand.making or copy).timestamp))
+            if self._is_worn(copy) and demand.making is None and copy.served_count >= demand.needed:
+                copy.served_count = 0
+                self._begin(copy.table, demand)
+
+    @staticmethod
+    def _is_worn(copy: ColumnCopy) -> bool:
+        """Whether it should be written anew: it has many deleted rows, or has outgrown memory."""
+        from phantomdb.core.query.copies.making import SMALL_BYTES
+        return copy.dead_count > max(PENDING_CHANGES, copy.row_count * DEAD_SHARE) or (
+            copy.path is None and copy.version > 0 and copy.size > 2 * SMALL_BYTES)
+
+    def _detach_discarded(self) -> None:
+        with self._mutex:
+            unread = [copy for copy in self._discarded if not copy.readers]
+            self._discarded = [copy for copy in self._discarded if copy not in unread]
+        for copy in unread:
+            if copy.is_attached:
+                with contextlib.suppress(Exception), self._work() as connection:
+                    copy.detach(connection)
+                self._engine.vector.close_idle()             # their prepared statements keep the file open
+
+    def stop(self) -> None:
+        """Begins no more work."""
+        self._stopped.set()
+
+    def close(self) -> None:
+        """Saves the copies, so that the next program finds them. Call it when statements have been stopped."""
+        with self._mutex:
+            makings = [demand.making for demand in self._demands.values() if demand.making is not None]
+        for making in makings:
+            making.has_ended.wait(STOP_S)
+        if self._thread is not None:
+            self._thread.join(STOP_S)
+        with contextlib.suppress(PhantomError):
+            for copy in self.all():
+                with copy.lock:
+                    if copy.is_attached and copy.folder is not None and not copy.is_discarded:
+                        self.catch_up(copy, self._store.engine.visible_timestamp)    # the log is about to go
+            self.tend(saves=True)
+        self.changes.close()
+
+    def figures(self) -> dict[str, object]:
+        """For Database.stats()."""
+        catalog, listed = self._engine.tables.catalogs.as_of(0), []
+        for copy in self.all():
+            if isinstance(table := catalog.get(copy.table), Table):
+                place = "memory" if copy.path is None else "temporary file" if copy.folder is None else "file"
+                listed.append({"table": table.name, "rows": copy.row_count, "columns": len(copy.columns),
+                               "place": place, "bytes": copy.size})
+        return {"column_copies": listed, "column_copy_bytes": sum(copy.size for copy in self.all()),
+                "column_copies_made": self.made_count, "column_copy_error": self.last_error}

@@ -1,0 +1,137 @@
+"""How one statement reads copies.
+
+A copy is brought forward to the statement's snapshot. Where it still differs from what the statement must see, those
+rows are hidden in it, and read from the store beside it:
+
+    the transaction's own writes; rows that have expired
+    changes between the snapshot and the copy, if that has moved further, or may not move now
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.rows.own_keys import own_keys
+from phantomdb.core.query.copies import keeper
+from phantomdb.core.query.copies.columns import (
+    ColumnKey, ColumnReader, Columns, Unfit, identities, key_of,
+)
+from phantomdb.core.query.vector.connections import DuckConnection, StoredTable
+from phantomdb.core.query.vector.table_reading import expired_keys
+
+if TYPE_CHECKING:
+    import pyarrow as pa
+
+    from phantomdb.core.query import plan
+    from phantomdb.core.query.copies.copy import ColumnCopy
+    from phantomdb.core.tables.layout import TableLayout
+    from phantomdb.core.tables.rows import RowTransaction
+
+MOST_BESIDE = 200_000                # rows that are read beside a copy
+
+
+class CopyReading:
+    """The copies that one statement holds, until its connection is released."""
+
+    def __init__(self, copies: keeper.ColumnCopies, connection: DuckConnection, check: Callable[[], None]) -> None:
+        self._copies, self._connection, self._check = copies, connection, check
+        self._held: dict[ColumnCopy, tuple[int, Columns]] = {}           # the timestamp and columns that it sees
+        self._missed: set[int] = set()
+
+    def scan(self, rows: RowTransaction, layout: TableLayout, sources: Sequence[plan.Source]) -> StoredTable | None:
+        """These columns as `rows` sees them; None: no copy can give them. The caller records the read."""
+        copy = self._copies.of(layout.table.id)
+        keys = _keys(layout, sources)
+        if copy is None or keys is None or copy.columns_for(layout, keys) is None:
+            return None
+        most = min(MOST_BESIDE, self._copies.most_changes(copy))
+        core = rows.transaction.core
+        own = own_keys(core, *layout.range(), most) if core.write_count else []
+        changed = None if own is None else self._hold(copy, core.snapshot_timestamp)
+        if own is None or changed is None:
+            return None
+        columns = self._held[copy][1]
+        expired = set(map(layout.key_of, expired_keys(layout, rows)))
+        replaced = list(changed.union(own) - expired)
+        if len(replaced) + len(expired) > most or not all(key in columns for key in keys):
+            return None
+        hidden = added = None
+        if replaced or expired:
+            try:
+                added = _read(rows, ColumnReader(layout, {key: columns[key] for key in keys}, copy.secret), replaced)
+            except Unfit:
+                return None
+            hidden = identities(layout, [*replaced, *expired], copy.secret)
+        return StoredTable(copy.relation, tuple([columns[key].name for key in keys]), copy.row_count, copy.version,
+                           hidden, added)
+
+    def missed(self, rows: RowTransaction, layout: TableLayout, sources: Sequence[plan.Source]) -> bool:
+        """Notes that the statement reads these columns of a whole table, and that scan() gave none. Returns whether to
+        try again: it waits for a copy that is about to be ready."""
+        table, keys = layout.table.id, _keys(layout, sources)
+        copy, core = self._copies.of(table), rows.transaction.core
+        if keys is None or table in self._missed or (copy is not None and copy.columns_for(layout, keys) is not None):
+            return False
+        self._missed.add(table)
+        if core.write_count and own_keys(core, *layout.range(), keeper.FEW_CHANGES) is None:
+            return False                                     # the committed rows are not what it reads
+        making = self._copies.missed(table, keys)
+        if making is None or not keys:                       # rows are counted much faster than they are copied
+            return False
+        making.wait(self._check)
+        return True
+
+    def _hold(self, copy: ColumnCopy, timestamp: int) -> set[bytes] | None:
+        """Makes the copy stand still for this statement. Returns the keys in which it differs from that moment."""
+        copies = self._copies
+        if copy in self._held:
+            return copies.changes.between(copy.table, self._held[copy][0], timestamp)
+        while not copy.lock.acquire(timeout=0.05):
+            self._check()
+        try:
+            changed = None if copy.is_discarded else copies.catch_up(copy, timestamp)
+            if changed is None:
+                return None
+            with copies.guarded(copy):
+                copy.attach(self._connection)
+                if not self._held:
+                    self._connection.holder = self
+                self._held[copy] = copy.timestamp, copy.columns
+                copy.readers.add(self)
+                if copy.is_contended:
+                    self._connection.freeze(copy.relation)
+                else:
+                    copy.blocking_readers.add(self)
+            copy.served_count += 1
+            copies.changes.unused = 0
+            return None if copy.is_discarded else changed
+        finally:
+            copy.lock.release()
+
+    # ---- for the connection
+
+    def fail(self, error: Exception) -> None:
+        for copy in self._held:
+            with copy.lock:
+                self._copies.fail(copy, error)
+
+    def release(self) -> None:
+        """It takes no lock, since the garbage collector may call it."""
+        for copy in self._held:
+            copy.blocking_readers.discard(self)
+            copy.readers.discard(self)
+
+
+def _keys(layout: TableLayout, sources: Sequence[plan.Source]) -> list[ColumnKey] | None:
+    keys = [key for source in sources if (key := key_of(layout.table, source)) is not None]
+    return keys if len(keys) == len(sources) else None
+
+
+def _read(rows: RowTransaction, reader: ColumnReader, keys: list[bytes]) -> pa.Table:
+    """The rows are not recorded as read, since the scan may be of a range that they are not in."""
+    core = rows.transaction.core
+    tracks = core.track_reads(False)
+    try:
+        return reader.table(keys, rows.space.multi_get(keys))
+    finally:
+        core.track_reads(tracks)
