@@ -178,3 +178,45 @@ def test_a_crash_at_each_step(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
             kept += made(db) == 0
         assert len(files_of(image)) == 2
     assert len(images) == 14 and kept == 3
+
+
+MEMORY = """
+import sys
+import phantomdb
+from phantomdb.core.query.copies import making
+
+def now_and_peak():
+    lines = open("/proc/self/status").read().splitlines()
+    return [int(line.split()[1]) << 10 for name in ("VmRSS", "VmHWM") for line in lines if line.startswith(name)]
+
+making.WAIT_S = 600
+with phantomdb.open(sys.argv[1], query_memory_bytes=64 << 20, block_cache_bytes=8 << 20, durability="none") as db:
+    query = "SELECT a % 7, count(*), max(c) FROM t {} GROUP BY 1"
+    db.sql(query.format("WHERE id < 9000")).fetchall()                       # loads what there is to load
+    open("/proc/self/clear_refs", "w").write("5")                            # the peak is what is taken now
+    before, _ = now_and_peak()
+    for _ in range(3):                                                       # rows; the copy is made; the copy
+        assert sum(row[1] for row in db.sql(query.format(""))) == 3_000_000
+    assert db.stats()["column_copies"], db.stats()["column_copy_error"]
+    print(now_and_peak()[1] - before)
+"""
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_a_table_larger_than_memory(tmp_path: Path) -> None:
+    """It has 400 MB as Arrow."""
+    import pyarrow as pa
+    import pyarrow.compute as pc
+
+    def batch(start: int) -> pa.RecordBatch:
+        ids = pa.array(range(start, start + 100_000))
+        return pa.record_batch({"id": ids, "a": ids, "c": pc.utf8_rpad(ids.cast(pa.string()), 100, "x")})
+
+    with phantomdb.open(tmp_path / "db", durability="none") as db:
+        db.sql("CREATE TABLE t (id bigint PRIMARY KEY, a bigint, c text)")
+        db.load("t", pa.RecordBatchReader.from_batches(batch(0).schema, map(batch, range(0, 3_000_000, 100_000))))
+    run = subprocess.run([sys.executable, "-c", MEMORY, str(tmp_path / "db")], capture_output=True, text=True,
+                         check=False)
+    assert run.returncode == 0, run.stderr
+    assert int(run.stdout) < 250 << 20
