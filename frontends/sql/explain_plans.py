@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query import plan
+from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.planning.figures import FiguresCache
 from phantomdb.core.query.planning.optimizer import conjuncts
 from phantomdb.core.query.planning.rewrite import outputs, walk
@@ -206,6 +207,10 @@ class Tree:
         if conditions:
             shown.details["Filter"] = " AND ".join(map(printed, conditions))
         if node.as_of is not None:
+            access = choose(table, node, conditions, self.figures.of(table)) if conditions else None
+            if access is not None and not access.is_everything:
+                way = "the primary key" if access.index is None else f"index {access.index.name}"
+                shown.details["Access"] = f"rows by {way}"
             shown.details["As Of"] = printed(node.as_of)
         return shown
 

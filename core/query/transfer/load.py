@@ -356,7 +356,7 @@ class _Ingest:
         import pyarrow as pa
         layout, count = self.layout, batch.row_count
         arrays = {layout.positions[column.id]:
-                  stored_columns.by_python(data, column.type, batch.locate) if array is None else array
+                  stored_columns.by_python(batch, data, column.type) if array is None else array
                   for data, column, array in zip(batch.columns, self.columns, converted, strict=True)}
         defaults: dict[int, list[Any]] = {}
         for position, column in enumerate(self.table.columns):
@@ -399,7 +399,7 @@ class _Ingest:
                                       for position in range(len(self.table.columns))]
         for data, column in zip(batch.columns, self.columns, strict=True):
             if (position := self.layout.positions[column.id]) in positions:
-                lists[position] = values_of(data, column.type, batch.locate)
+                lists[position] = batch.values_of(data, column.type)
         return list(zip(*lists, strict=True))
 
     def add(self, batch: Batch) -> int:

@@ -8,12 +8,11 @@ The values and the errors are those of values.py, which decides whatever is in d
 """
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.arrow_writer import value_bytes
 from phantomdb.core.query.errors import QueryError
-from phantomdb.core.query.transfer.values import SAMPLE_ROWS, fits, plain_array, typed_by_arrow, values_of
+from phantomdb.core.query.transfer.values import SAMPLE_ROWS, Batch, fits, plain_array, typed_by_arrow
 from phantomdb.core.query.vector.values import arrow_type
 from phantomdb.core.values import Kind, Type
 
@@ -70,17 +69,17 @@ def _uuids(column: pa.Array) -> pa.Array | None:
     return column if column.type == pa.string() and pc.all(pc.match_substring_regex(column, _UUID)).as_py() else None
 
 
-def by_python(column: Any, target: Type, locate: Callable[[int], str]) -> pa.Array:
+def by_python(batch: Batch, column: Any, target: Type) -> pa.Array:
     """The same for any column. Errors as for values_of()."""
     import pyarrow as pa
     if isinstance(column, pa.Array) and column.type == pa.string() and (
             len(column.slice(0, SAMPLE_ROWS).unique()) <= SAMPLE_ROWS // 2):
         encoded = column.dictionary_encode()
         try:
-            return of_values(values_of(encoded.dictionary, target, locate), target).take(encoded.indices)
+            return of_values(batch.values_of(encoded.dictionary, target), target).take(encoded.indices)
         except QueryError:                                   # the whole column names the row
             pass
-    return of_values(values_of(column, target, locate), target)
+    return of_values(batch.values_of(column, target), target)
 
 
 def of_values(values: list[Any], type_: Type) -> pa.Array:

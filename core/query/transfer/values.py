@@ -53,9 +53,12 @@ class Batch:
 
     def values(self, types: Sequence[Type]) -> list[list[Any]]:
         """Its columns as values of these types. Raises as values_of()."""
-        if self.is_converted:
-            return list(self.columns)
-        return [values_of(column, type_, self.locate) for column, type_ in zip(self.columns, types, strict=True)]
+        return [self.values_of(column, type_) for column, type_ in zip(self.columns, types, strict=True)]
+
+    def values_of(self, column: Any, type_: Type) -> list[Any]:
+        """The same for one of its columns."""
+        values: list[Any] = column if self.is_converted else values_of(column, type_, self.locate)
+        return values
 
     def part(self, start: int, count: int) -> Batch:
         """At most `count` rows, from `start` on."""
