@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pyarrow as pa
+import pyarrow.csv
 import pyarrow.parquet
 import pytest
 
@@ -100,7 +101,6 @@ def test_definitions(database: phantomdb.Database, monkeypatch: pytest.MonkeyPat
 @pytest.mark.parametrize("form", ["csv", "parquet"])
 def test_a_file_is_loaded_without_python_values(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
                                                 tmp_path: Path, form: str) -> None:
-    import pyarrow.csv
     count, path = 30_000, tmp_path / f"rows.{form}"
     data = pa.table({"id": [number * 7919 % count for number in range(count)], "x": [0.5] * count, "s": ["s"] * count})
     (pyarrow.csv.write_csv if form == "csv" else pyarrow.parquet.write_table)(data, path)
