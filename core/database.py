@@ -103,7 +103,7 @@ class Database(Resource):
     def timestamp(self) -> int:
         """The timestamp of the newest visible commit."""
         self.store.check_usable()
-        return int(self.store.engine.visible_timestamp)
+        return self.store.now()
 
     def transaction(self, *, isolation: Isolation = "serializable") -> Transaction:
         """Begins a transaction. It is strictly serializable unless `isolation` is "snapshot" or "read committed"

@@ -28,6 +28,16 @@ settings.register_profile("long", deadline=None, suppress_health_check=_relaxed,
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "default"))
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--spread", action="store_true", help="spread every table over groups in this process")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if config.getoption("--spread"):
+        from spread_everything import spread_everything
+        spread_everything(pytest.MonkeyPatch())
+
+
 @pytest.fixture(scope="session")
 def released() -> Release:
     """The newest released commit, built. For long tests."""

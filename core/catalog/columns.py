@@ -8,6 +8,7 @@ from phantomdb.core.catalog.dependencies import (
     columns_of, describe, drop_relations, index_columns_of, require_cascade, uses_column, without_keys_to,
 )
 from phantomdb.core.catalog.objects import Column, Table
+from phantomdb.core.catalog.spreading import require_unused
 from phantomdb.core.catalog.triggers import uses_column as trigger_uses
 from phantomdb.core.catalog.work import Change, DropRange, RewriteRows, RowWork
 from phantomdb.core.query.errors import UndefinedColumn
@@ -30,6 +31,7 @@ def drop_column(catalog: Catalog, table: int, name: str, cascade: bool = False) 
     of = catalog.table(table)
     require_strict(of)
     column = column_named(of, name)
+    require_unused(of, column.id)
     what = f"column {name} of table {of.name}"
     generated = [other for other in of.columns if column.id in columns_of(other.generated)]
     views = [view for view in catalog.dependents(table) if uses_column(view, table, column.id)]

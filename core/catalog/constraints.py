@@ -27,6 +27,7 @@ from phantomdb.core.catalog.objects import (
     StoredExpression,
     Table,
 )
+from phantomdb.core.catalog.spreading import require_in_key
 from phantomdb.core.catalog.work import (
     BuildIndex,
     Change,
@@ -130,6 +131,7 @@ def add_constraint(catalog: Catalog, table: int, definition: ConstraintDefinitio
 
 def _add_primary_key(catalog: Catalog, table: Table, definition: KeyDefinition) -> Change:
     after = with_primary_key(catalog, table, definition)
+    require_in_key(after)
     return Change(catalog.with_object(after), (RewriteRows(table, after),))
 
 

@@ -265,6 +265,7 @@ class Table:
     has_row_security: bool = False
     forces_row_security: bool = False                    # only shown: the owner is the admin, whom no rule concerns
     policies: tuple[Policy, ...] = ()
+    spread_by: tuple[int, ...] = ()                      # column ids of PARTITION BY HASH: spreading.py
 
     def column(self, name: str) -> Column | None:
         return next((column for column in self.columns if column.name == name), None)

@@ -45,6 +45,13 @@ class RewriteRows:
 
 
 @dataclass(frozen=True, slots=True)
+class MoveRows:
+    """Takes the rows and index entries to where the table's new PARTITION BY HASH, or its lack, puts them."""
+
+    table: int
+
+
+@dataclass(frozen=True, slots=True)
 class ConvertColumn:
     """Converts the rows of `before` to rows of `after`, in which the column has another type; `conversion`, over the
     columns of `before`, computes its values. All errors of evaluating expressions and writing rows."""
@@ -95,7 +102,7 @@ class EndAtCommit:
 
 
 RowWork = (DropRange | BuildIndex | FillColumn | RewriteRows | ValidateNotNull | ValidateCheck | ValidateForeignKey
-           | ConvertColumn | RebindView | EndAtCommit)
+           | ConvertColumn | MoveRows | RebindView | EndAtCommit)
 
 
 class Change(NamedTuple):

@@ -320,7 +320,7 @@ class SessionState:
                 transaction.core.track_reads(True)           # the statement runs again if they have changed
         elif key not in self._locks_inside:
             self._locks_inside.add(key)
-            self._is_behind_lock |= transaction.snapshot_timestamp < self.engine.store.engine.visible_timestamp
+            self._is_behind_lock |= transaction.snapshot_timestamp < self.engine.store.now()
 
     def _require(self) -> tuple[KeyTransaction, RowTransaction]:
         if self._transaction is None or self.rows is None:

@@ -127,6 +127,11 @@ class LocalStore(StoreFiles):
         """Whether the folder for them exists; the store itself never looks into it."""
         return self.options.file_system is None and os.path.isdir(os.path.join(self.home, COLUMN_COPIES))
 
+    def now(self) -> int:
+        """The timestamp of a snapshot that begins now. Commits in groups are newer than what is visible here."""
+        routing = self.engine.routing
+        return routing.present() if routing is not None and self.engine.has_rules else self.engine.visible_timestamp
+
     def check_moment(self, timestamp: int) -> None:
         """ClockWasAhead: commits were stamped later than they happened, so the state at this time is uncertain."""
         if timestamp >= self._certain_ts and self.engine.visible_timestamp > commit_clock_ts() + _SECOND:

@@ -303,7 +303,7 @@ class FieldsCache:
             return entry.known
         if table.is_flexible:
             from phantomdb.core.query.planning.figures import CHANGED_FRACTION, sample_of
-            as_of, changed = self._tables.store.engine.visible_timestamp, self._figures().changed.get(table.id, 0)
+            as_of, changed = self._tables.store.now(), self._figures().changed.get(table.id, 0)
             count, sample = sample_of(self._tables, table, [column.id for column in table.columns])
             known = known_fields(fields_of_collection(table.validator, sample))
             limit = changed + count * CHANGED_FRACTION if count > SMALL_ROWS else None
@@ -317,7 +317,7 @@ class FieldsCache:
         if entry.changed_limit is not None:
             return self._figures().changed.get(entry.table.id, 0) <= entry.changed_limit
         engine = self._tables.store.engine
-        now = engine.visible_timestamp
+        now = self._tables.store.now()
         if now != entry.as_of:
             if KeySpace(engine, ROWS_PREFIX).changed_since(entry.as_of, *id_range(entry.table.id)):
                 return False

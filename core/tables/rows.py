@@ -68,6 +68,21 @@ def utc_now() -> datetime.datetime:
     return datetime.datetime.now(datetime.UTC)
 
 
+class _Catalogs(CatalogCache):
+    """Where there may be groups, the rules of spread tables change with the catalog."""
+
+    def __init__(self, store: LocalStore, new_id: Callable[[], int], layouts: LayoutCache) -> None:
+        super().__init__(store, new_id)
+        self._engine, self._layouts = store.engine, layouts
+
+    def change(self, transaction: KeyTransaction, catalog: Catalog) -> None:
+        before = self.at(transaction)
+        super().change(transaction, catalog)
+        if self._engine.has_rules:
+            from phantomdb.core.tables.spread_rules import follow_catalog
+            follow_catalog(self._layouts, transaction.core, before, catalog)
+
+
 class TableStore:
     """The state that all transactions of a database share about its tables. All threads may use it."""
 
@@ -75,8 +90,8 @@ class TableStore:
         self.store = store
         self.clock = clock                                   # time with a zone, for the expiry of rows
         self.sequences = SequenceStore(store)
-        self.catalogs = CatalogCache(store, self.sequences.new_id)
         self.layouts = LayoutCache()
+        self.catalogs: CatalogCache = _Catalogs(store, self.sequences.new_id, self.layouts)
 
     def rows(self, transaction: KeyTransaction) -> RowTransaction:
         """The rows and the catalog as the transaction sees them."""

@@ -28,6 +28,7 @@ from phantomdb.core.catalog.work import (
     DropRange,
     EndAtCommit,
     FillColumn,
+    MoveRows,
     RebindView,
     RewriteRows,
     RowWork,
@@ -79,6 +80,9 @@ def execute(rows: RowTransaction, work: Iterable[RowWork]) -> Catalog:
                 _fill(rows, item)
             case RewriteRows():
                 _rewrite(rows, item)
+            case MoveRows():
+                from phantomdb.core.tables.spreading import move_rows
+                move_rows(rows, item.table)
             case ConvertColumn():
                 _convert(rows, item)
             case ValidateNotNull() | ValidateCheck() | ValidateForeignKey():

@@ -11,6 +11,7 @@ from bson.json_util import RELAXED_JSON_OPTIONS, dumps, loads
 
 from phantomdb.core.catalog.alteration import set_validator
 from phantomdb.core.catalog.work import Change
+from phantomdb.frontends.document import sharding
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.cursor import refuse_collation
 from phantomdb.frontends.document.errors import CommandNotSupported, NamespaceExists, NamespaceNotFound
@@ -75,9 +76,11 @@ class DocumentDatabase:
         return iter([description for description in names.values() if wanted.matches(description)])
 
     def create_collection(self, name: str, *, session: Transaction | None = None, check_exists: bool | None = True,
-                          validator: Mapping[str, Any] | None = None, **options: Any) -> Collection:
+                          validator: Mapping[str, Any] | None = None, shard_key: Mapping[str, Any] | None = None,
+                          **options: Any) -> Collection:
         """Creates a collection. `validator`: a filter, mostly {"$jsonSchema": ...}, that all documents written from
-        then on must match. NamespaceExists, a CollectionInvalid: the name is taken."""
+        then on must match. `shard_key`: {"_id": "hashed"} spreads it over the groups of a cluster. NamespaceExists, a
+        CollectionInvalid: the name is taken."""
         for option, value in options.items():
             if value is not None and (option, value) not in _USUAL:
                 raise CommandNotSupported(f"create_collection: the option {option}={value!r} is not supported")
@@ -86,18 +89,23 @@ class DocumentDatabase:
         def work(rows: RowTransaction) -> None:
             if find(core, rows.catalog, name) is not None:
                 raise NamespaceExists(f"collection {name} already exists")
-            create(core, rows, name, validator_text(validator))
+            table = create(core, rows, name, validator_text(validator))
+            if shard_key is not None:
+                sharding.shard(core, rows, table, shard_key)
 
         core.run(work)
         return self.collection(name)
 
     def command(self, command: str | Mapping[str, Any], value: Any = 1, session: Transaction | None = None,
                 **more: Any) -> dict[str, Any]:
-        """Runs collMod, which changes the validator of a collection, or ping. CommandNotSupported: another command."""
+        """Runs collMod, which changes the validator of a collection, shardCollection, unshardCollection or ping.
+        CommandNotSupported: another command."""
         document = {command: value, **more} if isinstance(command, str) else {**command, **more}
         name = next(iter(document))
         if name == "ping":
             return {"ok": 1.0}
+        if name in sharding.COMMANDS:
+            return sharding.run_command(self._core_session(session), document)
         if name != "collMod" or set(document) != {"collMod", "validator"}:
             raise CommandNotSupported(f"the command {name} is not supported, or an option of it: {', '.join(document)}")
         core = self._core_session(session)

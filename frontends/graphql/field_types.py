@@ -49,7 +49,7 @@ class FieldTypes:
 
     def version(self, catalog: Catalog) -> Hashable:
         """A value that stays equal as long as the schema stays the same."""
-        now = self._store.engine.visible_timestamp
+        now = self._store.now()
         if self._version is None or self._version[0] is not catalog or self._version[1] != now:
             self._version = catalog, now, (catalog.version, *(
                 self.of(table).version for table in catalog.objects.values()

@@ -16,6 +16,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.names import constraint_names
 from phantomdb.core.catalog.objects import Sequence, StoredExpression, Table, View
+from phantomdb.core.catalog.spreading import set_spread
 from phantomdb.core.catalog.work import Change, ValidateCheck, ValidateForeignKey
 from phantomdb.core.query.errors import FeatureNotSupported, UndefinedObject, UndefinedTable, WrongObjectType
 from phantomdb.frontends.sql import definitions_expressions as x
@@ -28,6 +29,7 @@ from phantomdb.frontends.sql.definitions_nodes import (
     QualifiedName, Written, column_of, only, options, pass_over, with_renamed_column,
 )
 from phantomdb.frontends.sql.definitions_sequences import SequenceOptions, altered, sequence_options
+from phantomdb.frontends.sql.definitions_spreading import spread_action
 from phantomdb.frontends.sql.definitions_steps import ChangeCatalog, Restart, Work
 from phantomdb.frontends.sql.definitions_tables import read_validator
 from phantomdb.frontends.sql.definitions_types import change_type
@@ -91,6 +93,8 @@ def _wrong_type(name: QualifiedName, kind: str) -> WrongObjectType:
 
 def _action(work: Work, table: int, command: Node) -> list[_Ranked]:
     only(work, command, "subtype", "name", "def", "behavior", "missing_ok")
+    if (hashed := spread_action(command)) is not None:
+        return [(_OTHER if hashed else _DROP, partial(set_spread, table=table, columns=hashed))]
     bind = _ACTIONS.get(command["subtype"])
     if bind is None:
         raise _unsupported(command, "OBJECT_TABLE")

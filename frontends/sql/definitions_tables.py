@@ -33,6 +33,7 @@ from phantomdb.frontends.sql.datatypes import type_of
 from phantomdb.frontends.sql.definitions_columns import bind_column, bind_constraint, own_constraints
 from phantomdb.frontends.sql.definitions_filled import with_sequences
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, only, option_text, options, pass_over
+from phantomdb.frontends.sql.definitions_spreading import spread, take_clause
 from phantomdb.frontends.sql.definitions_steps import Fill, Work
 from phantomdb.frontends.sql.names import Names
 from phantomdb.frontends.sql.parse import Node, kind_of, location_of, names_of, part
@@ -52,6 +53,7 @@ class _TableParts:
 
 def bind_create_table(work: Work, node: Node) -> None:
     """CreateStmt."""
+    node, hashed = take_clause(node)
     only(work, node, "relation", "tableElts", "if_not_exists", "options", "oncommit")
     settings = options(node.get("options", ())).values()
     if (target := free_name(work, node["relation"], node)) is None:
@@ -59,11 +61,12 @@ def bind_create_table(work: Work, node: Node) -> None:
     schema, name = target
     if work.statement.is_collection:
         validator = next(map(read_validator, settings), "")
-        work.add(lambda catalog: d.create_table(catalog, schema, d.collection(name, validator)))
+        work.add(spread(lambda catalog: d.create_table(catalog, schema, d.collection(name, validator)), hashed))
         return
     pass_over(work, settings)
     elements = [part(item) for item in node.get("tableElts", ())]
-    work.add(_ending(schema, node["oncommit"], lambda catalog: _create(work, catalog, schema, name, elements)))
+    work.add(_ending(schema, node["oncommit"],
+                     spread(lambda catalog: _create(work, catalog, schema, name, elements), hashed)))
 
 
 def read_validator(option: Node) -> str:

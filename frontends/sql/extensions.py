@@ -7,6 +7,7 @@
 - fields of documents as columns of an index, of FOREIGN KEY and of REFERENCES: (address.zip)
 - a parameter as the file of COPY: a text of MARK and its number
 - ISOLATION LEVEL SNAPSHOT for REPEATABLE READ
+- PARTITION BY HASH and REMOVE PARTITIONING in ALTER TABLE: a constraint with the name SPREAD
 - CREATE DATABASE IF NOT EXISTS: an option of CREATE DATABASE
 - a comment between the lines of one text, which PostgreSQL allows and libpg_query does not
 
@@ -25,10 +26,12 @@ from phantomdb.core.query.errors import SyntaxFailure, UndefinedParameter
 MAX_PARAMETERS = 65_535
 # Marks placeholders in names and texts for the parser; users' texts may not contain it.
 MARK = "\x01"
+SPREAD = MARK + "spread"
 
 # What may need editing; most statements have nothing of it and go to the parser as they are.
 # It is matched against the text in upper case, and each branch begins with a literal: both make the search quick.
-_OURS = re.compile(rb"\?|\$|:[^:]|AS\s+OF\b|ENFORCED\b|COLLECTION\b|SNAPSHOT\b|DATABASE\s+IF\s+NOT\b|'\s*--")
+_OURS = re.compile(rb"\?|\$|:[^:]|AS\s+OF\b|ENFORCED\b|COLLECTION\b|SNAPSHOT\b|DATABASE\s+IF\s+NOT\b|'\s*--"
+                   rb"|HASH\b|PARTITIONING\b")
 _OPEN_SLICE = re.compile(r"\[\s*:\w")
 _DEFINITION = re.compile(rb"CREATE|ALTER", re.IGNORECASE)
 # After a value: an operator of jsonb that has a question mark, or the characters up to the next one.
@@ -266,6 +269,13 @@ class _Editor:
             self._replace(self.tokens[index + 1][1], self.tokens[index + 3][2], b"")
             self._replace(len(self.data), len(self.data), b" IF_NOT_EXISTS TRUE")
             return len(self.tokens)
+        if self.words[0] == b"ALTER" and self.words[index:index + 3] == [b"PARTITION", b"BY", b"HASH"]:
+            self._replace(self.tokens[index][1], self.tokens[index + 2][2],
+                          b'ADD CONSTRAINT "%s" UNIQUE' % SPREAD.encode())
+            return index + 2
+        if self.words[0] == b"ALTER" and self.words[index:index + 2] == [b"REMOVE", b"PARTITIONING"]:
+            self._replace(self.tokens[index][1], self.tokens[index + 1][2], b'DROP CONSTRAINT "%s"' % SPREAD.encode())
+            return index + 1
         if word == b"ENFORCED":
             is_not = self.words[index - 1] == b"NOT"
             self._replace(self.tokens[index - is_not][1], self.tokens[index][2], b"")

@@ -7,7 +7,8 @@ A transaction holds its writes in memory, so it has a limit. A session without a
 empty table: rows and index entries are written as finished tables of the store, bypassing log and memtable, and appear
 all at once (storage/ingest.py). At that moment, while commits wait, the load checks that the table and the parents of
 its foreign keys have not changed since it began; otherwise it fails and leaves nothing. A cluster node shares its log
-with the others and cannot ingest tables, so there such a load is several transactions.
+with the others and cannot ingest tables, so there a load is one large transaction; or several, until the cluster's
+upgrade is finalized.
 """
 from __future__ import annotations
 
@@ -131,9 +132,11 @@ def load_batches(session: Session, table: Table, names: Sequence[str], batches: 
         few.append(batch)
         count += batch.row_count
     whole = few if count <= FEW_ROWS else chain(few, pending)
-    takes_tables = session.engine.store.replica is None      # a node's tables come only from the shared log
+    store = session.engine.store
+    takes_tables = store.replica is None                     # a node's tables come only from the shared log
     with _transaction(session):
-        may_ingest = count > FEW_ROWS and session.run(lambda rows: _may_ingest(rows, table.id), writes=False)
+        may_ingest = count > FEW_ROWS and store.engine.routing is None and session.run(
+            lambda rows: _may_ingest(rows, table.id), writes=False)
         if not may_ingest:
             loaded = session.run(lambda rows: _insert(rows, table.id, columns, whole))
         elif takes_tables:

@@ -47,6 +47,7 @@ class Pages:
                          for group, own in groups_of(trees, router.owners()).items()]
         self._rows = FIRST_ROWS
         if limit is not None:                                # a group's share, and as much again for chance
+            limit += is_reverse                              # a reader that goes backwards looks one row ahead
             self._rows = max(1, min(limit, 2 * limit // len(self._sources) + 16, MOST_ROWS))
 
     def fetchers(self) -> list[Callable[[], bytes]]:

@@ -8,6 +8,7 @@ from pymongo.operations import IndexModel
 from phantomdb.core.catalog.definition import drop_database
 from phantomdb.core.catalog.dependencies import drop_relations
 from phantomdb.core.tables.rows import RowTransaction
+from phantomdb.frontends.document import sharding
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
 from phantomdb.frontends.document.filters import compile_filter
 from phantomdb.frontends.document.index_names import ID_INDEX
@@ -96,6 +97,14 @@ def rename(context: Context, command: Command) -> dict[str, Any]:
     return {"ok": 1.0}
 
 
+def shard(context: Context, command: Command) -> dict[str, Any]:
+    """The commands of sharding go to the database admin, and name their own."""
+    if command.name != "enableSharding":
+        context.session.name = command.collection.partition(".")[0]
+        context.make_database()
+    return context.documents.command({command.name: command.value, **command.all()})
+
+
 def create_indexes(context: Context, command: Command) -> dict[str, Any]:
     collection, wanted = context.collection(command), command.take("indexes", [])
     command.take("ignoreUnknownIndexOptions")                # not honoured: an option may change what the index means
@@ -136,4 +145,4 @@ def list_indexes(context: Context, command: Command) -> dict[str, Any]:
 COMMANDS = {"listDatabases": list_databases, "drop": drop, "dropDatabase": drop_whole_database,
             "listCollections": list_collections, "create": create, "collMod": change_collection,
             "renameCollection": rename, "createIndexes": create_indexes, "dropIndexes": drop_indexes,
-            "deleteIndexes": drop_indexes, "listIndexes": list_indexes}
+            "deleteIndexes": drop_indexes, "listIndexes": list_indexes, **dict.fromkeys(sharding.COMMANDS, shard)}

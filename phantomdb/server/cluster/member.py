@@ -81,7 +81,7 @@ class Member:
         transport = Transport(bytes.fromhex(identity.cluster), self._own.peer, None if keys is None else keys.all[0])
         self.node = Node(self.replica, store_log, transport, self._replace, lease_reads=lease_reads)
         self.groups = Groups(self.node, folders, served.fail)
-        self._spreading = Spreading(self.groups, lambda _note: None)
+        self._spreading = Spreading(self.groups, self._spread_tables)
         self._addresses_changed = threading.Event()
         self.gossip = Gossip(served, identity, self.node, self._addresses_changed.set)
         if keys is not None:
@@ -298,6 +298,10 @@ class Member:
                     if raft.leading:
                         self.node.call(partial(membership.tend, self.identity.locations))
                         self._step_aside()
+
+    def _spread_tables(self, note: Callable[[str, int, int], object]) -> None:
+        from phantomdb.core.tables.spreading import spread_tables
+        spread_tables(self._served.database.queries.tables, note)
 
     def _resume_upkeep(self) -> None:
         """A new leader takes over what the last one has left: builds of indexes, temporary tables, expired rows."""

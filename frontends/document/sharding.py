@@ -1,0 +1,57 @@
+"""Collections that a cluster spreads over its groups: shard_key=, shardCollection and unshardCollection."""
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from typing import TYPE_CHECKING
+
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY
+from phantomdb.core.catalog.spreading import set_spread
+from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
+from phantomdb.frontends.document.names import check_name, create, find
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
+
+COMMANDS = ("shardCollection", "unshardCollection", "enableSharding")
+_WITHOUT_EFFECT = {"numInitialChunks", "presplitHashedZones", "primaryShard", "toShard", "comment"}
+
+
+def shard(session: Session, rows: RowTransaction, table: Table, key: object) -> None:
+    """`key`: {"_id": "hashed"}; for a table of SQL also columns of its primary key. A 1 is taken as "hashed"."""
+    if not isinstance(key, Mapping) or not key or any(way not in ("hashed", 1) for way in key.values()):
+        raise BadValue(f'a shard key is {{"_id": "hashed"}}, not {key!r}')
+    names = list(key)
+    if table.is_flexible and names != [FLEXIBLE_KEY]:
+        raise CommandNotSupported(f'a collection is spread by {{"_id": "hashed"}} only, not by {", ".join(names)}')
+    if names == [FLEXIBLE_KEY] and not table.has_hidden_key and table.column(FLEXIBLE_KEY) is None:
+        names = [table.column_by_id(number).name for number in table.primary_key]
+    session.define(rows, partial(set_spread, table=table.id, columns=names))
+
+
+def run_command(session: Session, document: Mapping[str, object]) -> dict[str, object]:
+    """One of COMMANDS, for a collection of the session's database. shardCollection creates one that is not there."""
+    command, target = next(iter(document.items()))
+    options = {name: value for name, value in document.items() if name != command and name not in _WITHOUT_EFFECT}
+    key = options.pop("key", None) if command == "shardCollection" else None
+    for option, value in options.items():                    # _id is unique anyway
+        if option != "unique" and (option, value) != ("collation", {"locale": "simple"}):
+            raise CommandNotSupported(f"{command}: the option {option} is not supported")
+    if command == "enableSharding":
+        return {"ok": 1.0}
+    name = str(target).removeprefix(f"{session.name}.")
+    check_name(name)
+
+    def work(rows: RowTransaction) -> None:
+        table = find(session, rows.catalog, name)
+        if command == "shardCollection":
+            shard(session, rows, table or create(session, rows, name), key)
+        elif table is None:
+            raise NamespaceNotFound(f"ns does not exist: {target}")
+        else:
+            session.define(rows, partial(set_spread, table=table.id, columns=()))
+
+    session.run(work)
+    return {"collectionsharded": f"{session.name}.{name}", "ok": 1.0} if command == "shardCollection" else {"ok": 1.0}
