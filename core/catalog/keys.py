@@ -4,6 +4,7 @@ ids.
     v              version of the catalog            o | id     an object          (storage.py)
     n | id         counter                           s | id     statistics of a table
     u | table id   the table needs upkeep            b | index  progress of its build       (core/tables)
+    r | id         a new random value whenever a cluster sets this counter                  (sequences.py)
     f | id         field types that GraphQL shows of a collection
 
 Rows of tables and entries of indexes have another prefix, followed by the id (core/tables/layout.py).
@@ -19,6 +20,7 @@ VERSION_KEY: Final = b"v"
 OBJECTS: Final = b"o"
 STATISTICS: Final = b"s"
 COUNTERS: Final = b"n"
+RESTARTS: Final = b"r"
 UPKEEP: Final = b"u"
 SHOWN_FIELDS: Final = b"f"
 
@@ -39,6 +41,10 @@ def shown_fields_key(table: int) -> bytes:
 
 def counter_key(number: int) -> bytes:
     return COUNTERS + number.to_bytes(ID_BYTES, "big")
+
+
+def restart_key(number: int) -> bytes:
+    return RESTARTS + number.to_bytes(ID_BYTES, "big")
 
 
 def upkeep_key(table: int) -> bytes:

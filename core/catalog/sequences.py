@@ -6,16 +6,21 @@ A small transaction of its own reserves a block of values, which are then given 
 no value, and no writer waits for another; a crash skips the rest of a block. The counter's commit precedes, in the log,
 every commit that uses one of its values, so a power cut loses both or neither. Blocks end with the term in which they
 were reserved (storage/term.py), since another leader may move the counter.
+
+In a cluster each node reserves its own blocks. setval() changes the sequence's restart row, which voids them all.
 """
 from __future__ import annotations
 
+import os
 import threading
+import time
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
+from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import FIRST_ID
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, counter_key
+from phantomdb.core.catalog.keys import CATALOG_PREFIX, counter_key, restart_key
 from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.query.errors import NumericValueOutOfRange, SequenceLimit, UndefinedTable
@@ -26,6 +31,8 @@ if TYPE_CHECKING:
 
 BLOCK = 32                           # fewest values reserved at a time
 ROW_ID_BLOCK = 4096
+LARGEST_BLOCK = 8192                 # of a follower, whose blocks double while each lasts less than BLOCK_S
+BLOCK_S = 0.25
 RESERVE_TIMEOUT_S = 30.0
 
 # Object ids are counted like the values of a sequence whose id no object has. Keys hold them in 32 bits.
@@ -38,13 +45,15 @@ _State = tuple[int, bool]              # content of a counter row
 class _Counter:
     """The values that are reserved but not yet given out: `left` of them, beginning with `next`. Guarded by `lock`."""
 
-    __slots__ = ("last", "left", "lock", "next", "sequence")
+    __slots__ = ("block", "last", "left", "lock", "next", "reserved_s", "restart", "sequence")
 
     def __init__(self, sequence: Sequence) -> None:
         self.lock = threading.Lock()
         self.sequence = sequence
         self.next = self.left = 0
         self.last: int | None = None                             # the last value given out
+        self.restart: bytes | None = None                        # the restart row when they were reserved
+        self.block, self.reserved_s = BLOCK, 0.0                 # size and time of the last reservation
 
 
 class _Counters(dict[int, _Counter]):
@@ -64,7 +73,13 @@ class SequenceStore:
 
     def next(self, sequence: Sequence) -> int:
         """The next value (nextval). SequenceLimit; UndefinedTable: the sequence was dropped."""
-        return self._take(sequence, 1, BLOCK)
+        if self._store.replica is None:
+            return self._take(sequence, 1, BLOCK)
+        counter = self._current_counter(sequence)
+        if not counter.left and self._store.term.is_remote:      # a reservation is a request to the leader
+            before_s, counter.reserved_s = counter.reserved_s, time.monotonic()
+            counter.block = min(2 * counter.block, LARGEST_BLOCK) if counter.reserved_s - before_s < BLOCK_S else BLOCK
+        return self._take(sequence, 1, counter.block, counter)
 
     def note(self, sequence: Sequence, value: int) -> None:
         """Records the value that a row got in the statement running on this thread, for currval() in its session."""
@@ -99,7 +114,7 @@ class SequenceStore:
     def current(self, sequence: Sequence) -> tuple[int, bool]:
         """(last value, whether it was given out), as PostgreSQL shows a sequence; after a crash, the last value
         reserved."""
-        counter = _Counter(sequence) if self._store.term.is_over else self._counter(sequence)
+        counter = _Counter(sequence) if self._store.term.is_over else self._current_counter(sequence)
         with counter.lock:
             if counter.last is not None:
                 is_called = sequence.minimum <= counter.last <= sequence.maximum     # else all were returned
@@ -117,8 +132,14 @@ class SequenceStore:
             raise NumericValueOutOfRange(f'setval: value {value} is out of bounds for sequence "{sequence.name}" '
                                          f"({sequence.minimum}..{sequence.maximum})")
         counter = self._counter(sequence)
+
+        def write(transaction: KeyTransaction) -> None:
+            _write(transaction, sequence, (value, is_called))
+            if self._store.replica is not None:
+                transaction.kv.put(restart_key(sequence.id), os.urandom(8))
+
         with counter.lock:
-            self._run(lambda transaction: _write(transaction, sequence, (value, is_called)))
+            self._run(write)
             counter.sequence, counter.left, counter.last = sequence, 0, None
 
     def give_back(self) -> None:
@@ -135,9 +156,18 @@ class SequenceStore:
     # ---------------------------------------------------------------- blocks
 
     def _counter(self, sequence: Sequence) -> _Counter:
-        """Raises NotLeader on a follower."""
+        """Raises NotLeader if the term is over."""
         counters = self._store.term.part(self._counters)
         return counters.get(sequence.id) or counters.setdefault(sequence.id, _Counter(sequence))
+
+    def _current_counter(self, sequence: Sequence) -> _Counter:
+        """The counter, emptied if any node has set the sequence since the last look."""
+        counter = self._counter(sequence)
+        with counter.lock:
+            restart = KeySpace(self._store.engine, CATALOG_PREFIX).get(restart_key(sequence.id))
+            if restart != counter.restart:
+                counter.restart, counter.left, counter.last = restart, 0, None
+        return counter
 
     def _take(self, sequence: Sequence, count: int, block: int, counter: _Counter | None = None) -> int:
         """The first of `count` consecutive values; more than one only if the increment is 1."""

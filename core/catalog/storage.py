@@ -32,11 +32,12 @@ from phantomdb.core.catalog.keys import (
     after,
     counter_key,
     object_key,
+    restart_key,
     shown_fields_key,
     statistics_key,
     upkeep_key,
 )
-from phantomdb.core.catalog.objects import CatalogObject, ForeignKey, Table, TableStatistics
+from phantomdb.core.catalog.objects import CatalogObject, ForeignKey, Sequence, Table, TableStatistics
 from phantomdb.core.errors import CorruptionError, SnapshotTooOld
 from phantomdb.core.query.errors import QueryError
 
@@ -105,6 +106,8 @@ def save(keys: TransactionKeySpace, before: Catalog, catalog: Catalog) -> None:
         if isinstance(old, Table) and old.is_flexible:
             keys.delete(shown_fields_key(number))
         keys.delete(counter_key(number))
+        if isinstance(old, Sequence):
+            keys.delete(restart_key(number))
     for number in touched:
         target = catalog.objects.get(number)
         if target is not None and target is before.objects.get(number):

@@ -13,7 +13,9 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, UPKEEP, after, counter_key, id_range, statistics_key, upkeep_key
+from phantomdb.core.catalog.keys import (
+    CATALOG_PREFIX, UPKEEP, after, counter_key, id_range, restart_key, statistics_key, upkeep_key,
+)
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, CatalogObject, Schema, Table
 
 if TYPE_CHECKING:
@@ -101,7 +103,7 @@ def _ids(objects: Objects) -> set[int]:
 
 
 def _forget(rows: RowTransaction, number: int) -> None:
-    for key in (upkeep_key(number), counter_key(number), statistics_key(number)):
+    for key in (upkeep_key(number), counter_key(number), restart_key(number), statistics_key(number)):
         rows.catalog_space.delete(key)
 
 
