@@ -120,7 +120,8 @@ class StoreLog:
             before, index = self.replica.lead(msgspec.msgpack.encode(_Mark(term, members)))
         except DiskFull as error:
             raise LogFull from error
-        if self.store.term.is_over:                              # else the mark only changes the members
+        if not self.store.term.leads:                            # else the mark only changes the members
+            self.store.term.end()
             self.store.term = Term(first_ts=index - 1)
         return before, index
 

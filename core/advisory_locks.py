@@ -40,7 +40,7 @@ class AdvisoryHolder:
     def require_locks(self) -> None:
         """Raises NotLeader if it had locks when their term ended: it must not go on as if it still had them."""
         if self.locks is not None and self.locks.is_closed and self.holds_any:
-            raise NotLeader("this session's advisory locks were lost when this node stopped leading; open another")
+            raise NotLeader("this session's advisory locks were lost with the leader that granted them; open another")
 
     def __del__(self) -> None:
         if self.locks is not None:
@@ -96,15 +96,17 @@ class AdvisoryLocks:
             self._clean(holder, key)
             return True
 
-    def release_all(self, holder: int, *, are_local: bool | None = None) -> None:
-        """Releases the holder's transaction locks, or its session locks; None: both."""
+    def release_all(self, holder: int, *, are_local: bool | None = None) -> bool:
+        """Releases the holder's transaction locks, or its session locks; None: both. Returns whether it had any."""
+        had_any = False
         with self._mutex:
             for key in [key for key, holders in self._held.items() if holder in holders]:
                 counts = self._held[key][holder]
                 for is_shared, is_local in list(counts):
                     if are_local is None or is_local is are_local:
-                        del counts[is_shared, is_local]
+                        had_any |= counts.pop((is_shared, is_local)) > 0
                 self._clean(holder, key)
+        return had_any
 
     def is_held_by(self, holder: int, *, for_session: bool = False) -> bool:
         """Whether `holder` has any lock; or one that it has taken for the session."""

@@ -95,7 +95,7 @@ class SessionLocks:
 
     def take(self, numbers: tuple[int, ...], *, is_shared: bool, is_local: bool, waits: bool) -> bool:
         """Whether the lock was acquired. A transaction that has read nothing yet then sees what the previous holder has
-        committed. LockNotAvailable: lock_timeout has expired. NotLeader: only a leader grants locks."""
+        committed. LockNotAvailable: lock_timeout has expired. NotLeader: there is no leader to grant it."""
         session, holder = self._session, self._session.advisory_holder
         session.require(Role.WRITER, "take advisory locks")  # or a reader could hold up writers
         locks = holder.locks = self._rows.transaction.term.part(AdvisoryLocks)

@@ -389,7 +389,7 @@ class SessionState:
         catalog has changed since the statement was bound. At "read committed" the statement is run again instead."""
         if rows.transaction.settles:
             return False
-        moved = rows.transaction.core.refresh()
+        moved = rows.transaction.refresh()
         if moved and self.unsaved(rows, rows.catalog) is not None:
             raise RetryableConflict("a definition has changed; run the transaction again")
         return moved

@@ -38,6 +38,16 @@ class LockOwner(Protocol):
     def age(self) -> int: ...
 
 
+class Locks(Protocol):
+    """A LockTable, here or at the leader."""
+
+    def acquire(self, owner: LockOwner, key: bytes, timeout_s: float) -> None: ...
+    def acquire_new(self, owner: LockOwner, key: bytes) -> None: ...
+    def wait_for(self, owner: LockOwner, key: bytes, timeout_s: float) -> None: ...
+    def release_all(self, owner: LockOwner) -> None: ...
+    def close(self) -> None: ...
+
+
 class _Waiter:
     """One owner in the queue of one lock. Guarded by the table's mutex."""
 
@@ -90,12 +100,26 @@ class LockTable:
                 with waiting():
                     self._wait(_Waiter(owner, lock, self._mutex), timeout_s)
 
+    def try_acquire(self, owner: LockOwner, key: bytes) -> bool:
+        """acquire(), unless another owner holds the key; returns whether `owner` has it now."""
+        with self._mutex:
+            if key not in self._locks and not self._is_closed:
+                lock = self._locks[key] = _Lock(key, owner)
+                self._held.setdefault(owner, []).append(lock)
+            return key in self._locks and self._locks[key].owner is owner
+
+    def acquire_new(self, owner: LockOwner, key: bytes) -> None:
+        """acquire() of a key that nobody else knows yet."""
+        self.acquire(owner, key, 0.0)
+
     def wait_for(self, owner: LockOwner, key: bytes, timeout_s: float) -> None:
         """Like acquire(), but releases the key at once. `owner`, which must not hold `key`, only waits its turn."""
         self.acquire(owner, key, timeout_s)
         with self._mutex:
             lock = self._locks[key]
             self._held[owner].remove(lock)
+            if not self._held[owner]:
+                del self._held[owner]
             self._hand_over(lock)
 
     def release_all(self, owner: LockOwner) -> None:
@@ -120,6 +144,9 @@ class LockTable:
         with self._mutex:
             lock = self._locks.get(key)
             return lock.owner if lock is not None else None
+
+    def holds_any(self, owner: LockOwner) -> bool:
+        return owner in self._held
 
     def waiter_count(self, key: bytes) -> int:
         """The number of owners waiting for `key`."""

@@ -66,6 +66,11 @@ class LocalStore(StoreFiles):
         opened_ts = commit_clock_ts()                            # earlier moments match commit timestamps
         self._certain_ts = opened_ts if self.engine.visible_timestamp <= opened_ts + _SECOND else 0
 
+    @property
+    def is_spread(self) -> bool:
+        """Whether this is the root of a cluster that has groups."""
+        return (routing := self.engine.routing) is not None and bool(routing.router.owners())
+
     # ---------------------------------------------------------------- options that are stored with the data
 
     def _take_options(self, named: Mapping[str, StoredValue], *, is_of_cluster: bool) -> None:

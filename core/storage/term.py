@@ -1,11 +1,12 @@
-"""A term: the time in which one process is the only writer of a database, and all that it holds in memory meanwhile.
+"""A term: the time in which one process grants the locks of a database, and all that it holds in memory meanwhile.
 
     election --> Term --< row locks, turns of run(), advisory locks, blocks of sequences, waiting calls --> step-down
 
 The next leader knows nothing of these, and grants the same locks and numbers again. So none of them may outlive the
-term, not even if this node is elected again. A database that stands alone has one term for life; a follower has one
-that is over. The engine keeps its own count of terms, and so loses open transactions and their claims under its commit
-lock (_ext/storage/replication.pyx).
+term, not even if this node is elected again. A database that stands alone has one term for life. A follower that runs
+statements has a remote term, which asks the leader for locks and ends with the leader's (cluster/locks/); any other
+follower has one that is over. The engine keeps its own count of terms, and so loses open transactions and their claims
+under its commit lock (_ext/storage/replication.pyx).
 """
 from __future__ import annotations
 
@@ -14,7 +15,7 @@ from collections.abc import Callable
 from typing import Protocol, TypeVar
 
 from phantomdb.core.errors import NotLeader
-from phantomdb.core.storage.locks import LockTable
+from phantomdb.core.storage.locks import Locks, LockTable
 
 
 class Part(Protocol):
@@ -30,25 +31,36 @@ P = TypeVar("P", bound=Part)
 class Term:
     """Any thread may call any method. `first_ts`: all commits up to this timestamp are of earlier terms."""
 
+    is_remote = False                                            # another node grants its locks
+
     def __init__(self, first_ts: int = 0) -> None:
         self.first_ts = first_ts
         self.is_over = False
-        self.locks = LockTable()
+        self.locks: Locks = LockTable()
         self._mutex = threading.Lock()                           # guards the fields below, and changes of `is_over`
         self._parts: dict[Callable[[], Part], Part] = {}
         self._watchers: dict[object, Callable[[], object]] = {}
+
+    @property
+    def leads(self) -> bool:
+        """Whether this process is the leader, or stands alone."""
+        return not (self.is_over or self.is_remote)
 
     def require(self) -> None:
         """Raises NotLeader if the term is over."""
         if self.is_over:
             raise NotLeader
 
+    def catch_up(self) -> None:
+        """After it, a new snapshot sees all that was committed before. A leader has nothing to do for that."""
+
     def part(self, kind: Callable[[], P]) -> P:
         """The term's one object of this kind, created on first use. Raises NotLeader if the term is over."""
         part = self._parts.get(kind)
         if part is None:
             with self._mutex:
-                self.require()
+                if self.is_over:
+                    raise NotLeader
                 part = self._parts.setdefault(kind, kind())
         return part                                          # type: ignore[return-value]
 

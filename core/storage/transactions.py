@@ -12,6 +12,7 @@ At "read committed", the SQL statements of a transaction wait instead, and each 
 from __future__ import annotations
 
 import itertools
+import os
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -24,8 +25,8 @@ from phantomdb.core.errors import InvalidArgument, RetryableConflict, Transactio
 from phantomdb.core.resource import Resource
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.locks import LockTable
     from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.term import Term
 
 Isolation = Literal["serializable", "snapshot", "read committed"]
 ISOLATIONS: tuple[Isolation, ...] = get_args(Isolation)
@@ -38,7 +39,8 @@ LOCK_TIMEOUT_S = 10.0
 HOLD_MAX_S = 1.0                     # a function that runs longer does not lock its reads when retried
 FIRST_PAUSE_S = 0.0005               # of run(): doubles at each conflict, with full jitter
 LONGEST_PAUSE_S = 0.1
-_numbers = itertools.count(1)        # of transactions at "read committed"
+# Of transactions at "read committed". The start is random, so that those of different nodes differ.
+_numbers = itertools.count(1 + int.from_bytes(os.urandom(7)))
 
 
 def _end_of(number: int) -> bytes:
@@ -57,9 +59,9 @@ class LockHolder:
 class TransactionKeyValue(Resource, TransactionKeySpace):
     """The raw keyspace inside a transaction."""
 
-    def __init__(self, core: TransactionCore, prefix: int, locks: LockTable, holder: LockHolder) -> None:
+    def __init__(self, core: TransactionCore, prefix: int, term: Term, holder: LockHolder) -> None:
         super().__init__(core, prefix)
-        self._core, self._locks, self._holder = core, locks, holder
+        self._core, self._term, self._holder = core, term, holder
 
     def get_for_update(self, key: bytes, *, timeout_s: float = LOCK_TIMEOUT_S) -> bytes | None:
         """get(), after waiting until no other transaction holds `key` by get_for_update.
@@ -69,7 +71,8 @@ class TransactionKeyValue(Resource, TransactionKeySpace):
         holder wrote. RetryableConflict: the wait was too long, or a deadlock.
         """
         self._core.check_open()
-        self._locks.acquire(self._holder, bytes(memoryview(key)), timeout_s)
+        self._term.locks.acquire(self._holder, bytes(memoryview(key)), timeout_s)
+        self._term.catch_up()
         self._core.refresh()
         return self.get_validated(key)
 
@@ -86,7 +89,7 @@ class KeyTransaction(Resource):
         self.term = store.term
         self._locks = self.term.locks
         self._holder = LockHolder(self.core.snapshot_timestamp if age is None else age)
-        self.kv = TransactionKeyValue(self.core, prefix, self._locks, self._holder)
+        self.kv = TransactionKeyValue(self.core, prefix, self.term, self._holder)
         self._number = 0
         self.settles = isolation == "read committed"     # each statement sees what is committed by then
         self.is_holding = False                          # also locks what it has read
@@ -95,8 +98,8 @@ class KeyTransaction(Resource):
 
     def _claim(self) -> None:
         self._number = next(_numbers)
-        if not self.term.is_over:                        # nobody waits for a transaction on a follower
-            self._locks.acquire(self._holder, _end_of(self._number), 0.0)
+        if not self.term.is_over:                        # otherwise it can only read, and nobody waits for it
+            self._locks.acquire_new(self._holder, _end_of(self._number))
         self.core.claim(self._number)
 
     def _begin_holding(self, function: Callable[..., Any] | None = None) -> None:
@@ -107,7 +110,7 @@ class KeyTransaction(Resource):
         if self.is_holding:
             if function is not None:
                 self._locks.acquire(self._holder, f"the turn of {name_of(function)}".encode(), LOCK_TIMEOUT_S)
-                self.core.refresh()
+                self.refresh()
             self._claim()
             self.settles = True
 
@@ -135,6 +138,15 @@ class KeyTransaction(Resource):
             self._locks.wait_for(self._holder, _end_of(number), timeout_s)
         self._locks.acquire(self._holder, key, timeout_s)
 
+    def refresh(self) -> bool:
+        """Moves the snapshot to now, if nothing has been read yet; returns whether it did."""
+        if not self.core.refresh():
+            return False
+        if self.term.is_remote:
+            self.term.catch_up()
+            self.core.refresh()
+        return True
+
     def _wait_out(self, conflict: RetryableConflict, timeout_s: float) -> bool:
         """Waits for the end of the transaction that conflicted with this one, which has ended. False: there was none,
         or it is still running."""
@@ -152,10 +164,14 @@ class KeyTransaction(Resource):
         number = self.core.settle()
         if number > 0:
             self._locks.wait_for(self._holder, _end_of(number), timeout_s)
-            self.core.renew()
-        while number < 0 and not self.core.renew():          # the others' commit may not be durable yet
+            self._renew()
+        while number < 0 and not self._renew():              # the others' commit may not be durable yet
             time.sleep(FIRST_PAUSE_S)
         return number == 0
+
+    def _renew(self) -> bool:
+        self.term.catch_up()
+        return self.core.renew()
 
     @contextmanager
     def savepoint(self) -> Iterator[None]:
@@ -246,3 +262,5 @@ class Tries:
             from random import uniform                       # only needed here
             time.sleep(uniform(0, self._pause_s))
             self._pause_s = min(2 * self._pause_s, LONGEST_PAUSE_S)
+        if transaction is not None:
+            transaction.term.catch_up()

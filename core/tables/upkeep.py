@@ -76,6 +76,13 @@ class Upkeep:
             self._is_sweep_due = bool(self._tables.store.options.sweep_interval_s)
             self._condition.notify_all()
 
+    def resume_builds(self) -> None:
+        """Takes over the unfinished builds, since a node that may have run some is lost. Two may build one index."""
+        waiting = unfinished_builds(self._tables.catalogs.as_of(0))
+        with self._condition:
+            self._waiting += [item for item in waiting if item not in self._waiting and item not in self._running]
+            self._condition.notify_all()
+
     def stop(self, *, waits: bool = True) -> None:
         """Ends the thread after its current transaction."""
         with self._condition:
@@ -148,7 +155,7 @@ class Upkeep:
     def _attempt(self) -> bool:
         """Runs one piece of due work; returns whether it is finished."""
         with self._condition:
-            if self._tables.store.term.is_over:              # the work is the leader's
+            if not self._tables.store.term.leads:            # the work is the leader's
                 self._waiting, self._left, self._errors, self._is_sweep_due = [], [], {}, False
                 return True
             item, left = self._waiting[0] if self._waiting else None, self._left

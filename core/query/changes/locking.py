@@ -125,7 +125,7 @@ class _LockingQuery:
     def run(self) -> list[Row]:
         takes_locks = any(not lock.is_shared for lock in self._clause.rows)
         session = self._executor.session
-        self._rows.transaction.term.require()                # a follower could not keep the rows from changing
+        self._rows.transaction.term.require()                # or nothing would keep the rows from changing
         if takes_locks and session.refresh(self._rows):
             self._lock_ahead()
             session.refresh(self._rows)

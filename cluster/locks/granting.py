@@ -1,0 +1,174 @@
+"""The leader's side: it takes locks of its term for the sessions of other nodes.
+
+Requests run in the node's loop. One that has to wait gets a thread, as a statement of the leader's own clients has.
+"""
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from phantomdb.cluster.locks import messages
+from phantomdb.cluster.locks.messages import LEASE_S, AdvisoryLock, AdvisoryUnlock, AdvisoryUnlockAll, Lock, OfOwner
+from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.transactions.tasks import Future
+from phantomdb.core.advisory_locks import AdvisoryLocks
+from phantomdb.core.errors import NotLeader, TransactionClosed
+from phantomdb.core.stopping import thread
+from phantomdb.core.storage.locks import LockTable
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.transactions.service import Transactions
+    from phantomdb.core.storage.term import Term
+
+
+class _Owner:
+    """Stands for another node's transaction or client in the tables of locks."""
+
+    def __init__(self, age: int) -> None:
+        self.age, self.is_cancelled = age, False
+
+    def check(self) -> None:
+        if self.is_cancelled:
+            raise TransactionClosed
+
+
+class _Session:
+    def __init__(self, number: int, term: Term) -> None:
+        assert isinstance(term.locks, LockTable)
+        self.number, self.term = number, term
+        self.rows, self.advisory = term.locks, term.part(AdvisoryLocks)
+        self.owners: dict[int, _Owner] = {}
+        self.is_lost = False                                 # its locks only wait for the end of its lease
+
+    def owner(self, number: int, age: int = 0) -> _Owner:
+        owner = self.owners.get(number) or self.owners.setdefault(number, _Owner(age))
+        owner.is_cancelled = False
+        return owner
+
+    def release(self, owner: _Owner) -> None:
+        owner.is_cancelled = True
+        self.rows.release_all(owner)
+        self.advisory.release_all(id(owner))
+
+    def close(self) -> None:
+        while self.owners:
+            self.release(self.owners.popitem()[1])
+
+    def forget_if_idle(self, number: int) -> None:
+        if number in self.owners and not self.advisory.is_held_by(id(self.owners[number])):
+            del self.owners[number]
+
+
+class Granting:
+    """`ended` is called in the loop whenever a session has been closed, whose node may have left work unfinished."""
+
+    def __init__(self, transactions: Transactions, ended: Callable[[], object]) -> None:
+        self._transactions, self._agent, self._ended = transactions, transactions.agent, ended
+        self._sessions: dict[int, _Session] = {}             # by node
+        transactions.on_lost(self._lose)
+        transactions.serve(messages.OPEN, self._open)
+        transactions.serve(messages.RENEW, self._renew)
+        transactions.serve(messages.LOCK, self._lock)
+        transactions.serve(messages.UNLOCK, self._unlock)
+        transactions.serve(messages.CANCEL, self._cancel)
+        transactions.serve(messages.ADVISORY_LOCK, self._advisory_lock)
+        transactions.serve(messages.ADVISORY_UNLOCK, self._advisory_unlock)
+        transactions.serve(messages.ADVISORY_UNLOCK_ALL, self._advisory_unlock_all)
+
+    # ---------------------------------------------------------------- sessions
+
+    async def _open(self, node: int, number: int) -> int:
+        leadership = self._agent.leaderships.of(ROOT)
+        if before := self._sessions.get(node):               # its node has given it up
+            self._close(before)
+        self._sessions[node] = _Session(number, self._agent.host.replicas[ROOT].store.term)
+        return leadership.term
+
+    async def _renew(self, node: int, number: int) -> bool:
+        self._session(node, number)
+        return True
+
+    def _session(self, node: int, number: int) -> _Session:
+        session = self._sessions.get(node)
+        if session is None or session.number != number or session.is_lost or session.term.is_over:
+            raise NotLeader("this node's locks were lost with its connection to the leader")
+        return session
+
+    def _lose(self, node: int) -> None:
+        if (session := self._sessions.get(node)) and not session.is_lost:
+            session.is_lost = True
+            self._agent.tasks.sleep(LEASE_S).then(lambda _: self._close(session))
+
+    def _close(self, session: _Session) -> None:
+        session.close()
+        self._ended()
+
+    # ---------------------------------------------------------------- locks
+
+    async def _lock(self, node: int, request: Lock) -> bool:
+        session = self._session(node, request.session)
+        owner = session.owner(request.owner, request.age)
+        if request.keeps and session.rows.try_acquire(owner, request.key):
+            return True
+        take = session.rows.acquire if request.keeps else session.rows.wait_for
+        try:
+            await self._in_thread(session, request, partial(take, owner, request.key, request.timeout_s))
+        finally:
+            if not session.rows.holds_any(owner):
+                session.owners.pop(request.owner, None)
+        return True
+
+    async def _unlock(self, node: int, request: OfOwner) -> bool:
+        session = self._session(node, request.session)
+        if owner := session.owners.pop(request.owner, None):
+            owner.is_cancelled = True
+            session.rows.release_all(owner)
+        return True
+
+    async def _cancel(self, node: int, request: OfOwner) -> bool:
+        if owner := self._session(node, request.session).owners.get(request.owner):
+            owner.is_cancelled = True
+        return True
+
+    async def _advisory_lock(self, node: int, request: AdvisoryLock) -> bool:
+        session = self._session(node, request.session)
+        owner = session.owner(request.owner)
+        take = partial(session.advisory.acquire, id(owner), request.key, is_shared=request.is_shared,
+                       is_local=request.is_local, check=owner.check)
+        try:
+            return take(timeout_s=0.0) or (request.timeout_s != 0 and bool(
+                await self._in_thread(session, request, partial(take, timeout_s=request.timeout_s))))
+        finally:
+            session.forget_if_idle(request.owner)
+
+    async def _advisory_unlock(self, node: int, request: AdvisoryUnlock) -> bool:
+        session = self._session(node, request.session)
+        session.advisory.release(id(session.owner(request.owner)), request.key, is_shared=request.is_shared)
+        session.forget_if_idle(request.owner)
+        return True
+
+    async def _advisory_unlock_all(self, node: int, request: AdvisoryUnlockAll) -> bool:
+        session = self._session(node, request.session)
+        session.advisory.release_all(id(session.owner(request.owner)), are_local=request.are_local)
+        session.forget_if_idle(request.owner)
+        return True
+
+    async def _in_thread(self, session: _Session, request: OfOwner, wait: Callable[[], object]) -> object:
+        future: Future[object] = Future()
+        owner = session.owners[request.owner]
+
+        def run() -> None:
+            thread.check = owner.check
+            try:
+                self._transactions.post(partial(future.set, wait()))
+            except Exception as error:  # noqa: BLE001    passed to the node that asked
+                self._transactions.post(partial(future.fail, error))
+
+        threading.Thread(target=run, name="phantomdb-lock", daemon=True).start()
+        try:
+            return await future
+        finally:
+            if session.owners.get(request.owner) is not owner:           # it has ended meanwhile
+                session.release(owner)

@@ -1,0 +1,234 @@
+"""A follower's side: a term whose locks are asked of the leader."""
+from __future__ import annotations
+
+import itertools
+import os
+import threading
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from typing import TYPE_CHECKING, TypeVar
+
+from phantomdb.cluster.locks import messages
+from phantomdb.cluster.locks.messages import LEASE_S, AdvisoryLock, AdvisoryUnlock, AdvisoryUnlockAll, Lock, OfOwner
+from phantomdb.cluster.members import node_of
+from phantomdb.cluster.transactions.requests import Method, NoAnswer
+from phantomdb.core import stopping
+from phantomdb.core.advisory_locks import AdvisoryLocks, Key
+from phantomdb.core.errors import NotLeader
+from phantomdb.core.storage.term import Term
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.replica import LocalReplica
+    from phantomdb.cluster.transactions.service import Transactions
+    from phantomdb.cluster.transactions.tasks import Future
+    from phantomdb.core.storage.locks import LockOwner
+
+Q = TypeVar("Q")
+CHECK_S = 0.1                        # between the checks of a waiting thread whether it should stop
+LOOK_S = 0.04                        # between two looks whether the leader is still the same; less than a tick
+TRUSTED_S = LEASE_S / 2              # of a lease; the rest is for the commit to arrive
+LOST = "this node has lost its leader, and the locks that it had there"
+
+
+class Following:
+    """Gives a follower's store its remote terms."""
+
+    def __init__(self, transactions: Transactions, root: LocalReplica) -> None:
+        self._transactions, self._root = transactions, root
+        self._opening: Future[None] | None = None
+        transactions.on_lost(self._lose)
+
+    def term(self) -> Term:
+        """The store's term, with a fresh lease if it is remote. Any thread may call this. Raises NotLeader."""
+        try:
+            if not self._is_current(self._root.store.term):
+                self._transactions.wait(self._opened())
+        except NoAnswer:
+            raise NotLeader("no leader has answered") from None
+        term = self._root.store.term
+        term.require()
+        return term
+
+    def _is_current(self, term: Term) -> bool:
+        raft = self._root.raft
+        return not term.is_over and (not isinstance(term, RemoteTerm) or (
+            (node_of(raft.leader), raft.term) == (term.leader, term.number)))
+
+    # ---------------------------------------------------------------- in the loop
+
+    async def _opened(self) -> None:
+        if self._opening is None or self._opening.is_done:
+            self._opening = self._transactions.agent.tasks.start(self._open())
+        await self._opening
+
+    async def _open(self) -> None:
+        agent, store = self._transactions.agent, self._root.store
+        if self._is_current(store.term):
+            return
+        store.term.end()
+        leader, session, asked_s = node_of(self._root.raft.leader), int.from_bytes(os.urandom(7)), time.monotonic()
+        if leader in (0, agent.host.number):
+            raise NotLeader
+        number = await agent.requests.ask(leader, messages.OPEN, session)
+        term = RemoteTerm(self._transactions, leader, number, session, asked_s)
+        await agent.ticks.take()                             # no transaction of this term may miss an earlier term's
+        if store is self._root.store and store.term.is_over and self._is_current(term):
+            store.term = term
+            agent.tasks.start(self._watch(term))
+
+    async def _watch(self, term: RemoteTerm) -> None:
+        while self._is_current(term):
+            await self._transactions.agent.tasks.sleep(LOOK_S)
+        term.end()
+
+    def _lose(self, node: int) -> None:
+        if isinstance(term := self._root.store.term, RemoteTerm) and term.leader == node:
+            term.end()
+
+
+class _Call:
+    """A request that a thread waits for."""
+
+    def __init__(self) -> None:
+        self.done = threading.Event()
+        self.answer: Future[bool] | None = None              # None: the term has ended first
+
+
+class RemoteTerm(Term):
+    """`number`: the leader's term of consensus. Any thread may call any method."""
+
+    is_remote = True
+
+    def __init__(self, transactions: Transactions, leader: int, number: int, session: int, asked_s: float) -> None:
+        super().__init__()
+        self._transactions, self.leader, self.number, self.session = transactions, leader, number, session
+        self._loop = threading.get_ident()
+        self._trusted_until = asked_s + TRUSTED_S
+        self.locks = _RowLocks(self)
+        self._parts[AdvisoryLocks] = _AdvisoryLocks(self)
+
+    def require(self) -> None:
+        super().require()
+        if time.monotonic() > self._trusted_until:
+            self.ask(messages.RENEW, self.session)
+
+    def catch_up(self) -> None:
+        self._transactions.catch_up()
+
+    def tell(self, method: Method[Q, bool], request: Q, call: _Call | None = None) -> None:
+        """Never waits. If the request is lost, so is the term."""
+        asked_s = time.monotonic()
+
+        def done(answer: Future[bool]) -> None:
+            if isinstance(answer.error, NotLeader | NoAnswer):
+                self.end()
+            elif call is not None:
+                call.answer = answer
+                call.done.set()
+            self._trusted_until = max(self._trusted_until, asked_s + TRUSTED_S)
+
+        if not self.is_over:
+            self._transactions.submit(self._transactions.asking(self.leader, method, request), done)
+
+    def ask(self, method: Method[Q, bool], request: Q, check: Callable[[], None] | None = None) -> bool:
+        """Raises the leader's error, and NotLeader once the term is over. With `check` it is a wait for a lock, which
+        ends with the error of that function unless the lock is granted first."""
+        call = _Call()
+        forget = self.watch(call.done.set)
+        try:
+            self.tell(method, request, call)
+            if not call.done.wait(CHECK_S):
+                with stopping.waiting():
+                    self._wait(call, request, check)
+        finally:
+            forget()
+        if call.answer is None:
+            raise NotLeader(LOST)
+        return call.answer.result()
+
+    def _wait(self, call: _Call, request: object, check: Callable[[], None] | None) -> None:
+        try:
+            while check is not None and not call.done.wait(CHECK_S):
+                check()
+        except Exception:
+            assert isinstance(request, OfOwner)
+            self.tell(messages.CANCEL, OfOwner(request.session, request.owner))
+            call.done.wait()
+            if call.answer is None or call.answer.error is not None:
+                raise
+        call.done.wait()
+
+    def release(self, method: Method[Q, bool], request: Q) -> None:
+        """Waits, so that whoever hears of it finds the lock free at any node. A finalizer may run in the loop, which
+        must not."""
+        if threading.get_ident() == self._loop:
+            self.tell(method, request)
+        else:
+            with suppress(NotLeader):
+                self.ask(method, request)
+
+
+class _RowLocks:
+    """Implements Locks."""
+
+    def __init__(self, term: RemoteTerm) -> None:
+        self._term = term
+        self._numbers = itertools.count(-1, -1)              # holders of advisory locks have the positive ones
+        self._owners: dict[LockOwner, int] = {}
+        self._known: set[LockOwner] = set()                  # those with keys that others may ask for without waiting
+
+    def _request(self, owner: LockOwner, key: bytes, timeout_s: float, *, keeps: bool = True) -> Lock:
+        number = self._owners.get(owner) or next(self._numbers)
+        if keeps:
+            self._owners[owner] = number
+        return Lock(self._term.session, number, owner.age, key, min(timeout_s, threading.TIMEOUT_MAX), keeps)
+
+    def acquire(self, owner: LockOwner, key: bytes, timeout_s: float) -> None:
+        self._known.add(owner)
+        self._term.ask(messages.LOCK, self._request(owner, key, timeout_s), stopping.check)
+
+    def acquire_new(self, owner: LockOwner, key: bytes) -> None:
+        self._term.tell(messages.LOCK, self._request(owner, key, 0.0))
+
+    def wait_for(self, owner: LockOwner, key: bytes, timeout_s: float) -> None:
+        self._term.ask(messages.LOCK, self._request(owner, key, timeout_s, keeps=False), stopping.check)
+
+    def release_all(self, owner: LockOwner) -> None:
+        if number := self._owners.pop(owner, 0):
+            send = self._term.release if owner in self._known else self._term.tell
+            self._known.discard(owner)
+            send(messages.UNLOCK, OfOwner(self._term.session, number))
+
+    def close(self) -> None:
+        """Waits end with the term."""
+
+
+class _AdvisoryLocks(AdvisoryLocks):
+    """The table itself has only this node's locks. One enters it after the leader's, and leaves it before."""
+
+    def __init__(self, term: RemoteTerm) -> None:
+        super().__init__()
+        self._term = term
+
+    def acquire(self, holder: int, key: Key, *, is_shared: bool, is_local: bool, timeout_s: float | None,
+                check: Callable[[], None]) -> bool:
+        while self.gone:
+            with suppress(IndexError):                       # another thread was first
+                self.release_all(self.gone.popleft())
+        request = AdvisoryLock(self._term.session, holder, key, is_shared, is_local, timeout_s)
+        if not self._term.ask(messages.ADVISORY_LOCK, request, check):
+            return False
+        super().acquire(holder, key, is_shared=is_shared, is_local=is_local, timeout_s=0.0, check=check)
+        self._term.catch_up()                                # with what the previous holder has committed
+        return True
+
+    def release(self, holder: int, key: Key, *, is_shared: bool) -> bool:
+        if is_held := super().release(holder, key, is_shared=is_shared):
+            self._term.release(messages.ADVISORY_UNLOCK, AdvisoryUnlock(self._term.session, holder, key, is_shared))
+        return is_held
+
+    def release_all(self, holder: int, *, are_local: bool | None = None) -> bool:
+        if had_any := super().release_all(holder, are_local=are_local):
+            self._term.release(messages.ADVISORY_UNLOCK_ALL, AdvisoryUnlockAll(self._term.session, holder, are_local))
+        return had_any
