@@ -75,6 +75,7 @@ class Connection:
         self.number = 0                                      # of the last call
         self._interrupted = -1                               # the number of the last call whose caller stopped waiting
         self._abandoned: list[int] = []                      # calls whose answers are yet to be read, for their state
+        self._is_in_doubt = False                            # a call of an earlier socket may still be running
 
     @property
     def is_open(self) -> bool:
@@ -107,14 +108,16 @@ class Connection:
 
     # ---------------------------------------------------------------- the socket
 
-    async def open(self) -> Transport:
-        """Raises ConnectionLost, and the server's errors such as Unauthorized."""
+    async def open(self, *, resumes: bool = False) -> Transport:
+        """`resumes`: a server may have got a call that is sent again. Raises ConnectionLost, and the server's errors
+        such as Unauthorized."""
         session = self.session
+        resumes, self._is_in_doubt = resumes or self._is_in_doubt, False
         self.statements.clear()
         if not self.is_open:
             raise DatabaseClosed
         transport, self._welcome = await self._dialer.dial(self.driver, {
-            "session": self.identity, "settings": session.settings, "arrow": True})
+            "session": self.identity, "settings": session.settings, "arrow": True, "resumes": resumes})
         self.transport, self.version = transport, self._welcome.version
         self._patience = Watch(self._dialer, self.driver, self._welcome).wait
         session.reported = 0
@@ -134,6 +137,7 @@ class Connection:
         if transport is not None:
             transport.close()
             self.session.lose()
+        self._is_in_doubt = self._is_in_doubt or bool(self._abandoned)
         for held in (self.results, self._forgotten, self._abandoned):
             held.clear()
 
@@ -152,6 +156,8 @@ class Connection:
         try:
             if not number:
                 number = self.number = self.number + 1
+            else:
+                self._is_in_doubt = True
             if transport is None or self.session.is_lost:
                 return await self._go_on(ConnectionLost(), number, self._as_text(call), is_sent=False)
             try:
@@ -243,6 +249,7 @@ class Connection:
         self.statements.clear()                              # the answer may have new columns for one
         if isinstance(error, PhantomError) or transport.unsent or not transport.is_whole or (
                 transport.last_answered == number):
+            self._is_in_doubt = True
             self._disconnect()                               # the two sides may be out of step
             if Effect.COMMITS in effects:                    # it may be committed, so it is not known to be lost
                 session.end_transaction()
@@ -370,7 +377,7 @@ class Connection:
         while losses < LOSSES_MAX:
             may_be_done = is_sent and not only_reads
             try:
-                transport = self.transport or await self.open()
+                transport = self.transport or await self.open(resumes=may_be_done)
             except PhantomError as error:
                 if not error.retry:
                     if may_be_done:

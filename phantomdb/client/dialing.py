@@ -2,7 +2,9 @@
 
 Silence alone proves nothing, since the statement or the network may be slow. So a connection that waits asks:
 
-    quiet for 0.5 s --> PING --> no PONG for 0.5 s --> the other servers: "hello" --> another node leads: go there
+    quiet for 0.5 s --> PING --> no PONG for 0.5 s --> the other servers: "hello" --> it is deposed or down: go there
+
+A follower sends the client to its leader, unless tables are spread or the client says that it cannot reach that leader.
 
 docs/protocol.md has the rule, under "Silence and slowness".
 """
@@ -25,7 +27,7 @@ from phantomdb.protocol.answers import VERSION, Done, Failure, Welcome
 from phantomdb.protocol.drivers import Driver
 from phantomdb.protocol.errors import ConnectionLost, NotLeader, error_of
 from phantomdb.protocol.servers import Server, Target, host_of
-from phantomdb.protocol.sockets import Address
+from phantomdb.protocol.sockets import Address, shown
 from phantomdb.protocol.transport import Patience, Transport, within
 
 QUIET_S = 0.5                            # before a PING, and then before other servers are asked
@@ -35,6 +37,7 @@ ASK_TIMEOUT_S, LONGEST_ASK_TIMEOUT_S = 0.5, 2.0
 SILENCE_MAX_S = 60.0
 HINTS_MAX = 5                            # redirects before pausing between them
 HINT_PAUSE_S = 0.05
+UNREACHABLE_S = 30.0                     # for so long followers are told of a server that could not be reached
 ELECTION_TIMEOUT_S = 5.0                 # for finding a leader
 
 
@@ -65,8 +68,9 @@ class _Health:
 
     def __init__(self) -> None:
         self.heard_s = float("-inf")                         # its last PONG
+        self.failed_s = float("-inf")                        # the last attempt to connect, if it has failed
         self.timeout_s = ASK_TIMEOUT_S                       # when it is asked about another
-        self.for_leader, self.for_any = _Search(), _Search()
+        self.for_session, self.for_any = _Search(), _Search()
 
 
 class Dialer:
@@ -109,6 +113,7 @@ class Dialer:
                 transport, welcome = await self._greet(untried[0], driver, greeting, Watch(self, driver).wait)
             except ConnectionLost as error:
                 errors[untried[0]] = error
+                self.health[untried[0].address].failed_s = time.monotonic()
                 servers.avoid(untried[0].address)
             except NotLeader as error:
                 self.follow(error, untried[0].address)
@@ -129,8 +134,9 @@ class Dialer:
         await transport.open(patience)
         try:
             transport.send([0, "hello", {"version": VERSION, "key": self.target.key, "database": self.target.database,
-                                         **greeting}])
+                                         "unreachable": self._unreachable(), **greeting}])
             answer = await transport.answer(0, patience)
+            self.health[server.address].failed_s = float("-inf")
             if answer[1] == Failure.status:
                 raise error_of(Failure.of(answer).error)
             welcome = Welcome.of(Done.of(answer).value)
@@ -147,6 +153,10 @@ class Dialer:
         transport.message_bytes_max = welcome.message_bytes_max
         return transport, welcome
 
+    def _unreachable(self) -> list[str]:
+        since_s = time.monotonic() - UNREACHABLE_S
+        return [shown(address) for address, health in list(self.health.items()) if health.failed_s > since_s]
+
     def follow(self, error: NotLeader, address: Address) -> None:
         """Prefer the leader that a server has named, or else the next server."""
         if error.leader:
@@ -154,14 +164,14 @@ class Dialer:
         else:
             self.target.servers.avoid(address)
 
-    async def search(self, driver: Driver, silent: Address, *, needs_leader: bool) -> _Found | None:
+    async def search(self, driver: Driver, silent: Address, *, has_session: bool) -> _Found | None:
         """Asks the other servers, unless that is being done or just was. Returns the latest finding."""
         health = self.health[silent]
-        search = health.for_leader if needs_leader else health.for_any
+        search = health.for_session if has_session else health.for_any
         if not search.is_running and time.monotonic() - search.ended_s >= ASK_PAUSE_S:
             search.is_running = True
             try:
-                search.found = await self._ask_others(driver, silent, {} if needs_leader else self.target.options)
+                search.found = await self._ask_others(driver, silent, {} if has_session else self.target.options)
             finally:
                 search.is_running, search.ended_s = False, time.monotonic()
         return search.found
@@ -216,6 +226,8 @@ class Watch:
         silence_s = link.CONNECT_TIMEOUT_S if self._welcome is None else SILENCE_MAX_S
         queued_bytes = _queued_bytes(transport)
         while True:
+            if self._welcome is None and not _is_connected(transport):       # as behind a firewall that drops packets
+                self._dialer.health[transport.address].failed_s = time.monotonic()
             successor = await self._successor(transport.address, began_s)
             if await transport.becomes_ready(ASK_PAUSE_S if successor is None else 0):
                 return
@@ -234,14 +246,22 @@ class Watch:
         own = self._welcome
         if own is not None and own.address is None:          # it is no node of a cluster
             return None
-        found = await self._dialer.search(self._driver, silent, needs_leader=own is not None)
+        found = await self._dialer.search(self._driver, silent, has_session=own is not None)
         if found is None or found.at_s < since_s:
             return None
         if own is None:
             return found.server
-        if self._dialer.target.options.get("read") == "nearest":
+        if own.leader not in (None, own.address) or self._dialer.target.options.get("read") == "nearest":
             return found.server if own.address in found.welcome.down else None
-        return None if found.welcome.address in (None, own.address) else found.server
+        return None if (found.welcome.leader or found.welcome.address) in (None, own.address) else found.server
+
+
+def _is_connected(transport: Transport) -> bool:
+    try:
+        transport.socket.getpeername()
+    except OSError:
+        return False
+    return True
 
 
 def _queued_bytes(transport: Transport) -> int:

@@ -69,7 +69,8 @@ class Welcome(Struct):
     role: str = ""
     nodes: Sequence[tuple[str, str | None]] = ()             # of a cluster: host:port and public key
     address: str | None = None           # this node's, as `nodes` has it
-    down: Sequence[str] = ()             # the nodes that do not answer this leader
+    leader: str | None = None            # the leader's; None from a node of an older version
+    down: Sequence[str] = ()             # the nodes that do not answer this one
     message_bytes_max: int = MESSAGE_BYTES_MAX
 
     @classmethod

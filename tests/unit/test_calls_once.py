@@ -28,7 +28,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.transport import within
-from phantomdb.server.node import receipts
+from phantomdb.server.node import receipts, sessions
 from phantomdb.server.node.loop import NodeServer
 
 KILLS = 4
@@ -389,7 +389,7 @@ def test_old_receipts_go(server: Node, db: RemoteDatabase, monkeypatch: pytest.M
     assert count() == 1, "a session keeps what it may ask for again"
     server.node.sessions.sweep()
     assert count() == 1
-    monkeypatch.setattr(receipts, "KEPT_S", -10)
+    monkeypatch.setattr(sessions, "KEPT_S", -10)
     server.stop()
     server.start()
     db.sql("SELECT 1")                                       # the first client of a server has them looked at

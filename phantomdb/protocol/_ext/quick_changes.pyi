@@ -19,9 +19,11 @@ class QuickChanges:
     def __init__(self, engine: Engine, answers: QuickAnswers, codec: Codec, peer: object, begun: list[_Begun],
                  keys: int, receipts: int) -> None:
         """`keys`, `receipts`: the prefixes of their keyspaces."""
-    def leave_receipts(self, identity: bytes, window: int, earlier_answers: dict[int, Any]) -> None:
+    def leave_receipts(self, identity: bytes, window: int, earlier_answers: dict[int, Any], fence_key: bytes | None,
+                       fence: bytes | None) -> None:
         """From now on each change leaves a receipt for the session `identity`. `earlier_answers`: by number, the calls
-        that have already run and may be retried."""
+        that have already run and may be retried. Nothing is committed once `fence_key` has another row than
+        `fence`."""
     def key_value(self, number: Any, method: str, key: bytes, value: bytes | None = None
                   ) -> tuple[str, bytes | None] | bool | None:
         """get, put and delete, as a call of QuickAnswers."""

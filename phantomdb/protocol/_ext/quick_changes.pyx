@@ -8,14 +8,17 @@ or on a majority of disks.
 A change that would have to wait, or that fails, has no effect and is left for the general path.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
-from libc.stdint cimport uint8_t, uint64_t
+from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free
 from libc.time cimport time
 
 from phantomdb.core._ext.storage.engine cimport Engine, Validation
+from phantomdb.core._ext.storage.hashing cimport key_hash, slot_of_hash
 from phantomdb.core._ext.storage.keyspace cimport Payload, payload_add, read_key
 from phantomdb.core._ext.storage.platform cimport load_u64
+from phantomdb.core._ext.storage.read_set cimport (ReadSet, read_set_add_key, read_set_free, read_set_key,
+                                                   read_set_new)
 from phantomdb.core._ext.storage.status cimport BUSY, CONFLICT, raise_status
 from phantomdb.core._ext.storage.transaction cimport TransactionCore
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
@@ -47,6 +50,8 @@ cdef class QuickChanges:
     cdef bytes identity              # of the session that leaves receipts; None: there is none
     cdef dict earlier_answers
     cdef int window
+    cdef bytes fence_key, fence      # in a cluster: the row that tells whether the session is still this connection's
+    cdef ReadSet *fence_reads        # that key alone
     cdef Payload payload
 
     def __init__(self, Engine engine not None, QuickAnswers answers not None, Codec codec not None, peer,
@@ -56,9 +61,24 @@ cdef class QuickChanges:
 
     def __dealloc__(self):
         free(self.payload.data)
+        read_set_free(self.fence_reads)
 
-    def leave_receipts(self, bytes identity not None, int window, dict earlier_answers not None):
+    def leave_receipts(self, bytes identity not None, int window, dict earlier_answers not None, bytes fence_key,
+                       bytes fence):
         self.identity, self.window, self.earlier_answers = identity, window, earlier_answers
+        self.fence_key, self.fence = fence_key, fence
+        if fence_key is None or self.fence_reads != NULL:
+            return
+        self.fence_reads = read_set_new(STACK_BYTES, 1)
+        if self.fence_reads == NULL:
+            raise MemoryError()
+        cdef bytes key = bytes((self.receipts,)) + fence_key
+        checked(read_set_add_key(self.fence_reads, key, len(key), key_hash(<const char *> key, len(key)),
+                                 slot_of_hash(key_hash(<const char *> fence_key, len(fence_key)))))
+
+    cdef bint is_fenced_off(self, uint64_t snapshot) except -1:
+        cdef object row = read_key(self.engine, self.receipts, self.fence_key, snapshot)
+        return row is not None and row != self.fence
 
     def key_value(self, number, method, key, value=None):
         cdef bint is_put = method == "put"
@@ -83,6 +103,10 @@ cdef class QuickChanges:
         cdef int status
         validation.since, validation.reads, validation.written_keys, validation.own = 0, NULL, False, NULL
         validation.term = load_u64(&self.engine.quorum.term) if self.engine.quorum != NULL else 0
+        if self.fence_key is not None:
+            validation.since, validation.reads = load_u64(&self.engine.visible_ts), self.fence_reads
+            if self.is_fenced_off(0):
+                return None
         with nogil:
             status = self.engine.commit(self.payload.data, self.payload.size, &validation, False, &index, &end_lsn)
         if self.payload.capacity > KEPT_BYTES:
@@ -96,10 +120,18 @@ cdef class QuickChanges:
 
     def begin(self, number, TransactionCore transaction not None, tuple answer not None):
         cdef bytes data = self.packed(answer)
+        cdef const char *key
+        cdef size_t key_size
+        cdef uint64_t hash_value
+        cdef uint32_t slot
         if self.identity is not None:
-            if type(number) is not int or number in self.earlier_answers:
+            if (type(number) is not int or number in self.earlier_answers
+                    or (self.fence_key is not None and self.is_fenced_off(transaction.snapshot_ts))):
                 transaction.rollback()
                 return None
+            if self.fence_key is not None:
+                read_set_key(self.fence_reads, 0, &key, &key_size, &hash_value, &slot)
+                checked(read_set_add_key(transaction.reads, key, key_size, hash_value, slot))
             transaction.add_write(self.receipts, self.receipt_key(number), self.receipt(number, data))
         position = transaction.begin_commit()
         if position is None:

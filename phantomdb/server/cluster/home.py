@@ -179,14 +179,15 @@ class Home(ServedDatabase):
         if self.failure is not None:
             raise NotLeader("this server is ending; its log says why")
 
-    def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0) -> Term | None:
-        """Called before any read or write for a client. With `reads_anywhere` a follower may answer, if it lags by at
-        most `max_staleness_s`. The result is the term in which this node leads a cluster, if it does. Raises
-        NotLeader."""
+    def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0, needs_leader: bool = False
+                ) -> Term | None:
+        """Called before any read or write for a client; see Member.require(). A server that stands alone returns None.
+        Raises NotLeader."""
         self._require_sound()
         if self.member is None:
             return None
-        return self.member.require(reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s)
+        return self.member.require(reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s,
+                                   needs_leader=needs_leader)
 
     def named(self, error: NotLeader) -> NotLeader:
         """The error with the leader's address, for a client that tried to write on a follower."""

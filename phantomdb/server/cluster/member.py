@@ -1,6 +1,6 @@
 """A server's part in its cluster: consensus over its database, clients' access, and membership.
 
-    clients         the leader answers while it is sure to lead; other nodes redirect to it
+    clients         the leader answers while it is sure to lead; another node after it has asked the leader for a tick
     joining         invite --> join: the node copies the data --> the leader lets it vote when that helps
 """
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -20,6 +20,8 @@ from phantomdb.cluster.groups.folders import Folders
 from phantomdb.cluster.groups.keeper import Groups
 from phantomdb.cluster.identity import Identity, packed
 from phantomdb.cluster.leader import ChangeRefused
+from phantomdb.cluster.locks.granting import Granting
+from phantomdb.cluster.locks.remote import Following
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.node import Node
 from phantomdb.cluster.raft import Raft
@@ -34,6 +36,7 @@ from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
 from phantomdb.protocol.errors import NumberTaken
 from phantomdb.protocol.questions import ask_once
+from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.sockets import shown
 from phantomdb.server.cluster import membership, status
 from phantomdb.server.cluster.comparison import Comparison
@@ -89,6 +92,9 @@ class Member:
         self._options = SharedOptions(served, self._tell_options)
         self._is_ending = threading.Event()
         self.transactions = Transactions(self.node)
+        self._following = Following(self.transactions, self.node.root)
+        self._has_lost_follower = False
+        Granting(self.transactions, self._note_lost_follower)
         self.comparison = Comparison(served, identity, self.node, self.gossip)
         self._fresh_at = float("-inf")                       # all commits before this time are readable here
         self._had_leader_at = time.monotonic()
@@ -140,33 +146,68 @@ class Member:
 
     # ---------------------------------------------------------------- clients
 
-    def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0) -> Term | None:
-        """Return once all that was committed before the call, or up to `max_staleness_s` earlier, is readable here.
-        The result is the term in which this node leads; None if it answers as a follower. Raises NotLeader if another
-        node takes the calls."""
+    def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0, needs_leader: bool = False
+                ) -> Term | None:
+        """Return once all that was committed before the call is readable here. The result is the term in which the
+        call's statements run. With `reads_anywhere`, data may be up to `max_staleness_s` old, and the result may be
+        None: this node can only read. Raises NotLeader if another node has to take the call."""
         began, raft = time.monotonic(), self.node.raft
         while True:
             if self.identity.differs:
                 raise self.elsewhere("this node's data differs from the others', and is being replaced")
             term = self.term
-            if self.node.log.replica.strict_ts() and not term.is_over:
+            if term.leads and self.transactions.is_current():
                 return term
             if reads_anywhere and began - self._fresh_at < max_staleness_s and not raft.is_recovering:
                 return None if term.is_over else term
             if not raft.leader and self.expects_leader and not self._is_ending.is_set():
                 time.sleep(PAUSE_S)
                 continue
-            if not raft.leader or (raft.leader != self.replica and not reads_anywhere):
+            if not raft.leader or not (self.leads or reads_anywhere or (self.runs_anywhere and not needs_leader)):
                 raise self.elsewhere()
             if raft.is_recovering:
                 raise self.elsewhere("this node has lost commits, and is getting them again")
             with suppress(NotLeader, TimeoutError):
-                self.node.catch_up(ATTEMPT_S)
+                term = self._catch_up()
                 self._fresh_at = max(self._fresh_at, began)
-                if reads_anywhere or not term.is_over:
-                    return None if term.is_over else term
+                if term.leads or (term.is_remote and not term.is_over and (reads_anywhere or not needs_leader)):
+                    return term
+                if reads_anywhere and not self.runs_anywhere:
+                    return None
             if time.monotonic() > began + CATCH_UP_S:
                 raise self.elsewhere("this node has not caught up with the cluster yet")
+            time.sleep(PAUSE_S)
+
+    def _catch_up(self) -> Term:
+        if not self.runs_anywhere:
+            term = self.term
+            self.node.catch_up(ATTEMPT_S)
+            return term
+        term = self._following.term()
+        self.transactions.catch_up(CATCH_UP_S)
+        return term
+
+    @property
+    def runs_anywhere(self) -> bool:
+        """Whether followers can run statements; otherwise the cluster waits for `cluster finalize`."""
+        return (self.node.raft.members.format >= formats.FORMAT_OF_GROUPS
+                and self.node.log.store.engine.routing is not None)
+
+    @property
+    def is_spread(self) -> bool:
+        """Whether there are groups. Until then a statement costs least at the leader."""
+        return self._served.database.store.is_spread
+
+    def keeps(self, unreachable: Collection[str]) -> bool:
+        """Whether a client that cannot reach these addresses stays at this node, even if it does not lead."""
+        leader = self.identity.locations.get(self.node.raft.leader)
+        return self.is_spread or (leader is not None and shown(host_of(leader.client)) in unreachable)
+
+    def down(self) -> list[str | None]:
+        """The addresses of the nodes that do not answer this one."""
+        there = self.transactions.agent.requests.there
+        return [node.address for node in self.seen().nodes if not node.is_alive and (
+            self.leads or node.node not in there)]
 
     @property
     def expects_leader(self) -> bool:
@@ -182,7 +223,7 @@ class Member:
 
     @property
     def term(self) -> Term:
-        """The term in which this node leads; otherwise one that is over."""
+        """The term in which this node leads or runs statements as a follower; otherwise one that is over."""
         return self.node.log.store.term
 
     @property
@@ -304,13 +345,23 @@ class Member:
         spread_tables(self._served.database.queries.tables, note)
 
     def _resume_upkeep(self) -> None:
-        """A new leader takes over what the last one has left: builds of indexes, temporary tables, expired rows."""
+        """A new leader takes over what the last one has left: builds of indexes, temporary tables, expired rows. It
+        also removes the expired rows of tables that followers define, and ends the builds of one that is lost."""
         database = self._served.database
         term = database.store.term
-        if term is not self._resumed and not term.is_over and database.timestamp >= term.first_ts:
-            if needs_upkeep(database.store.engine):
-                database.queries.upkeep.resume(term.first_ts)
-            self._resumed = term
+        if not term.leads or database.timestamp < term.first_ts:
+            return
+        is_new, self._resumed = term is not self._resumed, term
+        has_lost, self._has_lost_follower = self._has_lost_follower, False
+        if needs_upkeep(database.store.engine):
+            upkeep = database.queries.upkeep                 # its thread begins
+            if is_new:
+                upkeep.resume(term.first_ts)
+            if has_lost:
+                upkeep.resume_builds()
+
+    def _note_lost_follower(self) -> None:
+        self._has_lost_follower = True
 
     def _step_aside(self) -> None:
         """Hand over if this node leads and another is in better condition. Raises ChangeRefused."""

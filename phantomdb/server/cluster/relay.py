@@ -2,6 +2,8 @@
 
     client --> any node --> console, /health, /metrics ...: answered here
                         '-> reads with the header Phantom-Read: nearest, too
+                        '-> statements outside transactions, too, once tables are spread
+                        '-> the next page of a result --> the node that has it
                         '-> all else, when another node leads --> the leader, with the same headers, key and body
 
 An ASGI middleware. The leader checks permissions as if it had been asked directly. A request is forwarded only once: a
@@ -41,6 +43,8 @@ if TYPE_CHECKING:
 
 OWN = frozenset(("/", "/graphiql", "/openapi.json", "/health", "/ready", "/metrics", "/backup"))
 READABLE = ("/sql", "/pages", "/collections", "/catalog")
+STATEMENTS = ("/sql", "/graphql", "/collections")
+PAGE = re.compile(r"/pages/(\d{1,9})\.")  # a token begins with the number of its node
 PASSED_ON = b"phantomdb-passed-on"       # the header of a forwarded request
 TRANSFER = "/cluster/transfer"           # it ends the term itself, and leaves no trace in it
 # Requests by POST that may be repeated. A commit has a receipt.
@@ -89,32 +93,65 @@ class Relay:
         if member is None or path in OWN or path.startswith("/console/"):
             await self._app(scope, receive, send)
             return
-        term, passed_on = member.term, dict(scope["headers"]).get(PASSED_ON)
-        if not term.is_over and passed_on in (None, b"1", _mark(member.node.raft.term)):     # older versions send 1
-            await self._answer_here(term, scope, receive, send)
-            return
-        if (max_staleness_s := _near(scope)) is not None and member.is_sound:
-            MAX_STALENESS_S.set(max_staleness_s)
-            await self._app(scope, receive, send)
-            return
-        scope["route"] = _ROUTE
         try:
-            if isinstance(caller := scope["state"]["caller"], failures.Forbidden):
-                raise caller                                 # only this node sees the client's address
-            if passed_on is not None:
-                raise NotMe
-            if scope["type"] == "websocket":
-                await self._connect(member, scope, receive, send)
-            else:
-                await self._pass_on(member, scope, receive, send)
+            await self._route(member, scope, receive, send)
         except PhantomError as error:
             if scope["type"] == "websocket":
                 await send({"type": "websocket.close", "code": SERVICE_RESTART})
             else:
                 await failures.answer(error)(scope, receive, send)
 
+    async def _route(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
+        term, headers, holder = member.term, dict(scope["headers"]), _holder(member, scope)
+        passed_on = headers.get(PASSED_ON)
+        if holder is not None:
+            await (self._app(scope, receive, send) if holder == member.replica else
+                   self._forward(member, scope, receive, send))
+        elif (max_staleness_s := _near(scope)) is not None and member.is_sound and not term.leads:
+            MAX_STALENESS_S.set(max_staleness_s)
+            await self._app(scope, receive, send)
+        elif (member.is_spread and member.is_sound and passed_on is None and scope["path"].startswith(STATEMENTS)
+              and b"phantom-transaction" not in headers):
+            await self._answer_in_any_term(member, scope, receive, send)
+        elif term.leads and passed_on in (None, b"1", _mark(member.node.raft.term)):         # older versions send 1
+            await self._answer_here(term, scope, receive, send)
+        else:
+            await self._forward(member, scope, receive, send)
+
+    async def _forward(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
+        scope["route"] = _ROUTE
+        if isinstance(caller := scope["state"]["caller"], failures.Forbidden):
+            raise caller                                     # only this node sees the client's address
+        if PASSED_ON in dict(scope["headers"]):
+            raise NotMe
+        await (self._connect if scope["type"] == "websocket" else self._pass_on)(member, scope, receive, send)
+
+    async def _answer_in_any_term(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
+        """A request that the end of a term has stopped without any effect runs again in the next."""
+        if scope["type"] == "websocket":
+            await self._answer_here(await _term_of(member), scope, receive, send)
+            return
+        body, deadline = _Body(receive), time.monotonic() + SEARCH_S
+        await body.begin()
+        held: list[Message] = []                             # the start of an answer that may be a refusal
+
+        async def unless_refused(message: Message) -> None:
+            if message.get("status") == UNAVAILABLE:
+                held.append(message)
+            elif not (held and _NOT_LEADER.match(message["body"]) and not body.is_used_up and may_repeat):
+                while held:
+                    await send(held.pop())
+                await send(message)
+
+        while True:
+            may_repeat = time.monotonic() < deadline
+            await self._answer_here(await _term_of(member), scope, body.replayed(), unless_refused)
+            if not held:
+                return
+            held.clear()
+            await asyncio.sleep(PAUSE_S)
+
     async def _answer_here(self, term: Term, scope: Scope, receive: Receive, send: Send) -> None:
-        """As the leader."""
         is_socket, is_begun = scope["type"] == "websocket", False
 
         async def noted(message: Message) -> None:
@@ -164,6 +201,8 @@ class Relay:
         deadline = None
         while True:
             attempt = await _attempt(member)
+            if (holder := _holder(member, scope)) is not None:
+                attempt.url = member.identity.locations[holder].http
             with suppress(TimeoutError):
                 grace_s = TRANSFER_GRACE_S if scope["path"] == TRANSFER else GRACE_S
                 async with self._succession.limit(member, attempt.term, grace_s):
@@ -176,7 +215,8 @@ class Relay:
                 raise CommitUnknown("the leader was lost before it answered")
             deadline = deadline or time.monotonic() + SEARCH_S
             if body.is_used_up or time.monotonic() > deadline:
-                raise member.elsewhere("the leader does not answer")
+                raise member.elsewhere("the leader does not answer") if holder is None else failures.NotFound(
+                    f"this result was at node {holder}, which does not answer; ask for it again")
             await asyncio.sleep(PAUSE_S)
 
     async def _ask(self, attempt: _Attempt, scope: Scope, body: _Body, send: Send) -> None:
@@ -281,6 +321,20 @@ class Relay:
                         "code": SERVICE_RESTART if code in (1005, 1006, 1015) else code})
 
 
+def _holder(member: Member, scope: Scope) -> int | None:
+    """The node that has the result whose page is asked for."""
+    match = PAGE.match(scope["path"])
+    return int(match[1]) if match and int(match[1]) in member.identity.locations else None
+
+
+async def _term_of(member: Member) -> Term:
+    """Waits for an election. Raises NotLeader."""
+    term: Term | None = member.term
+    while term is None or term.is_over:
+        term = await asyncio.to_thread(member.require)
+    return term
+
+
 def _near(scope: Scope) -> float | None:
     """The staleness that a request accepts if it asks to read from this node, by the headers `Phantom-Read: nearest`
     and Phantom-Max-Staleness (seconds). None: it needs the leader."""
@@ -373,6 +427,19 @@ class _Body:
         while not self._is_whole.is_set():
             self.is_used_up = True
             yield await self._next()
+
+    def replayed(self) -> Receive:
+        """For an application in this process."""
+        first: list[Message] = [
+            {"type": "http.request", "body": b"".join(self._buffered), "more_body": not self._is_whole.is_set()}]
+
+        async def receive() -> Message:
+            if first:
+                return first.pop()
+            self.is_used_up = not self._is_whole.is_set()
+            return await self._receive()
+
+        return receive
 
     async def left(self) -> None:
         """Returns when the client has gone."""

@@ -54,8 +54,7 @@ def in_term(term: Term | None, session: Session, cancellation: Cancellation) -> 
         if not term.is_over:
             raise
         if effects.are_any:
-            raise CommitUnknown("this node stopped leading when the request had taken effect, wholly or in "
-                                "part") from None
-        raise NotLeader("this node stopped leading while the request ran") from None
+            raise CommitUnknown("the leader was lost when the request had taken effect, wholly or in part") from None
+        raise NotLeader("the leader was lost while the request ran") from None
     finally:
         forget()

@@ -7,6 +7,8 @@
     changes.py ... and the commits that it begins
     gate.py    the server's key, for encrypted connections
     peer.py    one connection: its session, its transaction, its requests
+    placement.py whether its calls may run at this node
+    sessions.py  the sessions that outlive connections, and their receipts (receipts.py)
     unreadable.py  its messages that are damaged or too large
     wire_peer.py  a connection that speaks MongoDB's protocol instead (wire_node.py), or a plug-in's (plugins.py)
     hosting.py the server as such a plug-in sees it

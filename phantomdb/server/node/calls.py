@@ -23,7 +23,7 @@ from phantomdb.core.roles import Role
 from phantomdb.core.stopping import thread
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.protocol.answers import (
-    MESSAGE_BYTES_MAX, VERSION, Answer, Documents, Done, Failure, Page, Rows, Subscribed, Wire,
+    MESSAGE_BYTES_MAX, VERSION, Answer, Documents, Done, Failure, Page, Rows, State, Subscribed, Wire,
 )
 from phantomdb.protocol.errors import described
 from phantomdb.protocol.types import type_to_wire
@@ -31,9 +31,11 @@ from phantomdb.protocol.values import unpacked
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.node import unreadable
 from phantomdb.server.node.paging import paged
+from phantomdb.server.node.placement import Placement
 from phantomdb.server.node.quick import QuickCalls
-from phantomdb.server.node.receipts import Holder, Receipts
+from phantomdb.server.node.receipts import Receipts
 from phantomdb.server.node.session_calls import SessionCalls
+from phantomdb.server.node.sessions import Holder
 from phantomdb.server.node.streams import Stream, opened
 
 if TYPE_CHECKING:
@@ -90,8 +92,8 @@ class Calls(SessionCalls):
     def __init__(self, server: ServerState, peer: Connection) -> None:
         super().__init__(server.database, peer.client)
         self._server, self._peer = server, peer
-        self._takes_arrow = self._reads_anywhere = False
-        self._max_staleness_s = 0.0
+        self._takes_arrow = False
+        self._placement = Placement(server.home, self._end_with_term)
         self._settings: dict[str, str] = {}                  # of the session, as the client knows them
         self._texts: dict[str, int] = {}                     # statements that the client may name by a number
         self._by_number: list[str] = []
@@ -103,7 +105,7 @@ class Calls(SessionCalls):
         self._snapshots: dict[int, Snapshot] = {}
         self._numbers = itertools.count(1)
         self._identity: bytes | None = None                  # of a session that another connection may resume
-        self._forget_term: Callable[[], object] | None = None            # set once a leader has let it in
+        self._window = 1
         self._quick = QuickCalls(self, peer.quick, server.changes, peer)
         self._by_name: dict[str, Callable[..., Answer]] = {
             name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")}
@@ -135,12 +137,9 @@ class Calls(SessionCalls):
         thread.check = self._interruption.check              # until the next call that this thread runs
         home = self._server.home
         if name == "hello" and arguments and isinstance(arguments[0], dict):
-            self._reads_anywhere = arguments[0].get("read") == "nearest"
-            self._max_staleness_s = float(arguments[0].get("max_staleness_s") or 0)
-        if home is not None and name != "cluster":
-            term = home.require(reads_anywhere=self._reads_anywhere, max_staleness_s=self._max_staleness_s)
-            if term is not None and self._forget_term is None:
-                self._forget_term = term.watch(self._end_with_term)
+            self._placement.greet(arguments[0])
+        if name != "cluster":
+            self._placement.require()
         try:
             if self.receipts is not None and name in _CHANGING:
                 is_repeated = self.receipts.has(number)
@@ -150,10 +149,12 @@ class Calls(SessionCalls):
                     self._configure(settings)
                 return answer
             return self._called(name, call, arguments)
-        except NotLeader as error:                           # a write on a follower
+        except NotLeader as error:                           # the term is over, or this node can only read
             raise error if home is None else home.named(error) from None
         finally:
             self.count_transaction(number)
+            if self._placement.is_loose and self._session is not None and self.state & State.HOLDS_STATE:
+                self._placement.bind()
 
     @staticmethod
     def _called(name: str, call: Callable[..., Answer], arguments: list[Any]) -> Wire:
@@ -195,8 +196,7 @@ class Calls(SessionCalls):
         """Close everything, in reverse order of the lines below. An error is raised only after all steps have run."""
         with contextlib.ExitStack() as ends:
             ends.callback(self.client.set_in_transaction, False)
-            if self._forget_term is not None:
-                ends.callback(self._forget_term)
+            ends.callback(self._placement.close)
             if self._identity is not None:
                 ends.callback(self._server.sessions.leave, self._identity, self._peer)
             if self._session is not None:
@@ -213,12 +213,12 @@ class Calls(SessionCalls):
     # ---------------------------------------------------------------- who asks
 
     def call_hello(self, greeting: dict[str, Any]) -> Answer:
-        """{"version", "key", "database", "session", "window", "settings"}"""
+        """{"version", "key", "database", "session", "window", "resumes", "settings"}"""
         if greeting.get("version", 0) < 1:
             raise InvalidArgument(f"this server speaks version {VERSION} of the protocol")
         if self._session is not None:                        # nothing would close the first session
             raise InvalidArgument("this connection already has a session; open another connection")
-        name, role, _ = self.client.log_in(str(greeting.get("key") or ""))
+        name, role, *_ = self.client.log_in(str(greeting.get("key") or ""))
         session = self.database.session(greeting.get("database") or "main", name, role)
         self.sql = session.frontend("sql")
         self._session = session
@@ -226,8 +226,9 @@ class Calls(SessionCalls):
         self._configure(greeting.get("settings") or {})
         if (identity := greeting.get("session")) is not None:
             self._server.sessions.enter(identity, self._peer)
-            self._identity = identity
-            self.receipts = Receipts(self.database, self._session, identity, greeting.get("window", 1))
+            self._identity, self._window = identity, greeting.get("window", 1)
+            resumes = greeting.get("resumes", True) and role is not Role.READER and self._placement.may_write
+            self._take_receipts(self._server.sessions.fence(identity) if resumes else None)
             if self._server.sessions.is_sweep_due:
                 self._server.submit(self._server.sessions.sweep)
         self._peer.admit()
@@ -239,9 +240,14 @@ class Calls(SessionCalls):
             about["nodes"] = member.clients()
             if self._version > 1:
                 about["address"] = member.identity.locations[member.replica].client
-            if self._version > 1 and identity is None and member.leads:  # it may be asking about a silent node
-                about["down"] = [node.address for node in member.seen().nodes if not node.is_alive]
+                about["leader"] = getattr(member.identity.locations.get(member.node.raft.leader), "client", None)
+            if self._version > 1 and identity is None:       # it may be asking about a silent node
+                about["down"] = member.down()
         return Done(about)
+
+    def _take_receipts(self, fence: bytes | None) -> None:
+        assert self._identity is not None
+        self.receipts = Receipts(self.database, self.session, self._identity, self._window, fence=fence)
 
     def _configure(self, settings: dict[str, str]) -> None:
         for setting in settings.items():
@@ -251,7 +257,13 @@ class Calls(SessionCalls):
     def call_outcome(self, session: bytes, number: int) -> Answer:
         """The commit timestamp of a call, also of a session whose connection was lost; nil if it was not committed."""
         _ = self.session
-        return Done(self._server.sessions.outcome(session, number, self._peer))
+        sessions = self._server.sessions
+        timestamp = sessions.outcome(session, number, self._peer)
+        if timestamp is None and (fence := sessions.fence(session)) is not None:     # it may run at another node
+            if session == self._identity:
+                self._take_receipts(fence)
+            timestamp = sessions.outcome(session, number, self._peer)
+        return Done(timestamp)
 
     def call_cluster(self, key: str, what: str, *arguments: Any) -> Answer:
         """For nodes, which know the cluster's name, and administrators. It needs no hello, and any node answers."""

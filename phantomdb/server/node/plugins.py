@@ -67,7 +67,7 @@ class PluginConversation:
             self._term.require()
 
     def _log_in(self, key: str | None) -> Session:
-        name, role, _ = self._client.log_in(key, is_key_meant=key is not None)
+        name, role, *_ = self._client.log_in(key, is_key_meant=key is not None)
         session = self._server.database.session(user=name, role=role)
         session.within = self._running
         self._sessions.append(session)

@@ -7,23 +7,22 @@ with the same session and resends its unanswered calls; a call that has a receip
 
     deferred     most calls make one transaction; it is committed once the answer is known, together with it
     immediate    a call that makes several, or begins or ends one itself, leaves receipts without an answer
+
+A transaction that writes only to spread tables puts its receipt beside one of its rows, so that it needs no further
+group:  s|S|tree.
 """
 from __future__ import annotations
 
-import contextlib
 import hashlib
-import socket
-import threading
 import time
-from bisect import bisect_left
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any
 
 import msgpack
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
-from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
+from phantomdb.core.errors import CommitUnknown, InvalidArgument, NotLeader, RetryableConflict
 from phantomdb.core.storage.transactions import Tries
 from phantomdb.protocol.answers import Documents, Rows, State, Wire
 from phantomdb.protocol.errors import STATE_LOST, AnswerLost
@@ -36,31 +35,34 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import KeyTransaction
 
 PREFIX = 0x72                            # b"r", of their keys in the store
+SPREAD_PREFIX = 0x73                     # b"s", of those in groups
 SESSION_BYTES = 16
 WINDOW_MAX = 100                         # unanswered calls that a client may have to repeat
 ANSWER_BYTES_MAX = 1 << 16               # a longer one is not kept
-KEPT_S = 24 * 3600
-SWEEP_S = 3600                           # between removals of old receipts
-SWEPT = 1000                             # rows in one transaction
 RETRY_TIMEOUT_S = 10.0                   # the same as for a single statement
-FENCE_TIMEOUT_S = 30.0                   # for the call of an earlier connection to end
 
 
 class Receipts:
     """The receipts of one client session, whose calls run one after the other. While a call runs, this object commits
-    for the database's session."""
+    for the database's session. `fence`: its new fence (sessions.py), if calls of an earlier connection may come
+    again."""
+
+    answer_bytes_max = ANSWER_BYTES_MAX
 
     def __init__(self, database: Database, session: Session, identity: bytes, window: int = 1, *,
-                 answer_bytes_max: int = ANSWER_BYTES_MAX) -> None:
-        if len(identity) != SESSION_BYTES or not 0 < window <= WINDOW_MAX:
-            raise InvalidArgument(f"a session is {SESSION_BYTES} bytes, and has a window of 1 to {WINDOW_MAX} calls")
+                 fence: bytes | None = None) -> None:
+        require_identity(identity)
+        if not 0 < window <= WINDOW_MAX:
+            raise InvalidArgument(f"a session has a window of 1 to {WINDOW_MAX} calls")
         self._database, self._session, self._identity, self._window = database, session, identity, window
-        self._answer_bytes_max = answer_bytes_max
-        keys = KeySpace(database.store.engine, PREFIX)
+        root, *spread = keyspaces(database)
+        self._fence_key = None if database.store.replica is None else fence_key(identity)
+        self._fence = fence or (self._fence_key and root.get(self._fence_key))
+        rows = [root.get(self._key(slot)) for slot in range(window)]
+        rows += [row for keys in spread if fence for _, row in keys.scan(identity, fence_key(identity))]
         self._answers: dict[int, Wire | None] = {
             number: answer if answer is None else tuple(answer)
-            for slot in range(window) if (row := keys.get(self._key(slot))) is not None
-            for number, _, answer in [unpacked(row)]}
+            for row in rows if row is not None for number, _, answer in [unpacked(row)]}
         self._number = 0                                     # of the call that runs
         self._pending: KeyTransaction | TransactionCore | None = None
         self._is_split = False                               # the call has made several transactions
@@ -133,15 +135,28 @@ class Receipts:
             raise
 
     def _write(self, transaction: KeyTransaction | TransactionCore, answer: bytes | None) -> None:
-        if answer is None or len(answer) > self._answer_bytes_max:
+        if answer is None or len(answer) > self.answer_bytes_max:
             answer = b"\xc0"                                 # MessagePack's nil
-        head = packed([self._number, int(time.time())])
-        TransactionKeySpace(_core(transaction), PREFIX).put(self._key(self._number), b"\x93" + head[1:] + answer)
+        self._put(transaction, answer)
+
+    def _put(self, transaction: KeyTransaction | TransactionCore, answer: bytes) -> None:
+        core = _core(transaction)
+        root = TransactionKeySpace(core, PREFIX)
+        if self._fence_key is not None:
+            if root.get_validated(self._fence_key) not in (None, self._fence):       # an old one may have been swept
+                raise NotLeader("this session has gone on at another node")
+            if getattr(transaction, "settles", False):       # a claim on a key that was read only forbids deleting it
+                root.cover(self._fence_key, self._fence_key + b"\0", True)
+        key, row = self._key(self._number), _row(self._number, int(time.time()), answer)
+        if (tree := core.written_tree()) < 0:
+            root.put(key, row)
+        else:
+            TransactionKeySpace(core, SPREAD_PREFIX).put(key + bytes((tree,)), row)
 
     @property
-    def session_state(self) -> tuple[bytes, int, dict[int, Wire | None]]:
+    def session_state(self) -> tuple[bytes, int, dict[int, Wire | None], bytes | None, bytes | None]:
         """For QuickChanges, which writes receipts itself."""
-        return self._identity, self._window, self._answers
+        return self._identity, self._window, self._answers, self._fence_key, self._fence
 
     # ---------------------------------------------------------------- for the session
 
@@ -161,6 +176,27 @@ class Receipts:
         self._is_split = True
         self._write(transaction, None if answer is None else packed(answer))
         return False
+
+
+class DriverReceipts(Receipts):
+    """For a session that has no connection of its own, as those of MongoDB's drivers. It cannot be fenced when it comes
+    to another node. Instead its one receipt is always in the root, and each commit validates that nobody else has made
+    its call."""
+
+    def __init__(self, database: Database, session: Session, identity: bytes, answer_bytes_max: int) -> None:
+        super().__init__(database, session, identity)
+        self.answer_bytes_max = answer_bytes_max
+        self._written: set[bytes] = set()                    # a call may make several transactions
+
+    def _put(self, transaction: KeyTransaction | TransactionCore, answer: bytes) -> None:
+        key, root = self._key(self._number), TransactionKeySpace(_core(transaction), PREFIX)
+        if self._database.store.replica is not None:
+            row = root.get_validated(key)
+            if row is not None and row not in self._written and head(row)[0] >= self._number:
+                raise CommitUnknown("another node has run this write meanwhile")
+        row = _row(self._number, time.time(), answer)        # the fraction tells it from another node's
+        self._written.add(row)
+        root.put(key, row)
 
 
 class TokenReceipt:
@@ -209,7 +245,27 @@ def _repeated(answer: Wire | None) -> Wire:
     return paged.wire()
 
 
-def _head(row: bytes) -> tuple[int, int]:
+def require_identity(identity: bytes) -> None:
+    if type(identity) is not bytes or len(identity) != SESSION_BYTES:
+        raise InvalidArgument(f"a session is {SESSION_BYTES} bytes")
+
+
+def keyspaces(database: Database) -> list[KeySpace]:
+    """Where receipts are, the root's first."""
+    store = database.store
+    return [KeySpace(store.engine, prefix) for prefix in ((PREFIX, SPREAD_PREFIX) if store.is_spread else (PREFIX,))]
+
+
+def fence_key(identity: bytes) -> bytes:
+    """It follows the session's receipts, and its row has their form, so that it is swept like them."""
+    return identity + b"\xff"
+
+
+def _row(number: int, when: float, answer: bytes) -> bytes:
+    return b"\x93" + packed([number, when])[1:] + answer
+
+
+def head(row: bytes) -> tuple[int, float]:
     """The call's number and time, without decoding the answer, which may need PyMongo."""
     reader = msgpack.Unpacker()
     reader.feed(row)
@@ -220,88 +276,3 @@ def _head(row: bytes) -> tuple[int, int]:
 def _core(transaction: KeyTransaction | TransactionCore) -> TransactionCore:
     core: Any = getattr(transaction, "core", transaction)
     return core                                              # type: ignore[no-any-return]
-
-
-# -------------------------------------------------------------------- all sessions of a server
-
-class Holder(Protocol):
-    """A connection, as far as its session is concerned."""
-
-    connection: socket.socket
-
-
-class Sessions:
-    """Which connection holds which session. A session that reconnects first ends its earlier connection and waits for
-    that one's call, so that nothing is committed behind its back."""
-
-    def __init__(self, database: Database) -> None:
-        self._database = database
-        self._mutex = threading.Lock()
-        self._holders: dict[bytes, tuple[Holder, threading.Lock]] = {}   # the lock is released when it leaves
-        self._next_sweep_s = 0.0                             # sweep soon, since a shared folder's server is short-lived
-
-    def enter(self, identity: bytes, holder: Holder) -> None:
-        """Raises PhantomError if the call of an earlier connection does not end."""
-        ended = threading.Lock()
-        ended.acquire()
-        while True:
-            with self._mutex:
-                before = self._holders.get(identity)
-                if before is None:
-                    self._holders[identity] = holder, ended
-                    return
-            self._end(*before)
-
-    def leave(self, identity: bytes, holder: Holder) -> None:
-        """Called when none of the connection's calls runs any more."""
-        with self._mutex:
-            entry = self._holders.get(identity)
-            if entry is not None and entry[0] is holder:
-                del self._holders[identity]
-                entry[1].release()
-
-    @staticmethod
-    def _end(holder: Holder, ended: threading.Lock) -> None:
-        with contextlib.suppress(OSError):
-            holder.connection.shutdown(socket.SHUT_RDWR)     # the loop notices
-        if not ended.acquire(timeout=FENCE_TIMEOUT_S):
-            raise PhantomError("a call of an earlier connection of this session still runs")
-        ended.release()                                      # others may wait for the same
-
-    def outcome(self, identity: bytes, number: int, asking: Holder) -> int | None:
-        """The commit timestamp of a call; None if it was not committed and never will be. Raises AnswerLost if later
-        calls have overwritten its receipt."""
-        with self._mutex:
-            before = self._holders.get(identity)
-        if before is not None and before[0] is not asking:
-            self._end(*before)
-        keys, latest = KeySpace(self._database.store.engine, PREFIX), 0
-        for key, row in keys.scan(identity, identity + b"\xff"):
-            call, _ = _head(row)
-            if call == number:
-                return self._committed(keys, key)
-            latest = max(latest, call)
-        if latest > number:
-            raise AnswerLost("the outcome is no longer known: later calls of its session have replaced it")
-        return None
-
-    def _committed(self, keys: KeySpace, key: bytes) -> int:
-        now = self._database.timestamp
-        return bisect_left(range(now + 1), True, key=lambda timestamp: not keys.changed_since(
-            timestamp, key, key + b"\0"))
-
-    @property
-    def is_sweep_due(self) -> bool:
-        return time.monotonic() >= self._next_sweep_s
-
-    def sweep(self) -> None:
-        """Removes old receipts."""
-        self._next_sweep_s = time.monotonic() + SWEEP_S
-        oldest, engine = time.time() - KEPT_S, self._database.store.engine
-        old = [key for key, row in KeySpace(engine, PREFIX).scan() if _head(row)[1] < oldest]
-        for start in range(0, len(old), SWEPT):
-            with contextlib.suppress(RetryableConflict), self._database.transaction() as transaction:
-                keys = TransactionKeySpace(transaction.core, PREFIX)
-                for key in old[start:start + SWEPT]:
-                    if (row := keys.get(key)) is not None and _head(row)[1] < oldest:
-                        keys.delete(key)

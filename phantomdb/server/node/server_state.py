@@ -8,7 +8,7 @@ import time
 from typing import TYPE_CHECKING
 
 from phantomdb.server.node.changes import Changes
-from phantomdb.server.node.receipts import Sessions
+from phantomdb.server.node.sessions import Sessions
 from phantomdb.server.node.workers import Workers
 
 if TYPE_CHECKING:

@@ -14,7 +14,7 @@ from phantomdb.frontends.document.wire.node import Topology
 from phantomdb.protocol.errors import AnswerLost
 from phantomdb.server.admission.authentication import LOCAL
 from phantomdb.server.admission.client import Kind
-from phantomdb.server.node.receipts import SESSION_BYTES, Receipts
+from phantomdb.server.node.receipts import SESSION_BYTES, DriverReceipts
 from phantomdb.server.node.wire_relay import WireRelay
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ class WireNode:
 
     def forward(self, request: Request, login: Request | None, running: Cancellation) -> bytes | None:
         member = self._member
-        if member is None or self._is_encrypted or (leader := member.near_leader()) is None:
+        if member is None or member.runs_anywhere or self._is_encrypted or (leader := member.near_leader()) is None:
             return None
         return self._relay.ask(leader, request, login, lambda: member.near_leader() == leader, running)
 
@@ -68,7 +68,7 @@ class WireNode:
 
     def log_in(self, key: str | None) -> Session:
         """Raises Unauthorized or Overloaded."""
-        name, role, _ = self._client.log_in(key)
+        name, role, *_ = self._client.log_in(key)
         return self._server.database.session(user=name, role=role)
 
     def admit(self, name: str, work: Callable[[], bytes], running: Cancellation, *, is_statement: bool) -> bytes:
@@ -95,9 +95,9 @@ class WireNode:
 
     # ---------------------------------------------------------------- receipts
 
-    def _receipts(self, session: Session, name: bytes) -> Receipts:
-        return Receipts(self._server.database, session, blake2b(name, digest_size=SESSION_BYTES).digest(),
-                        answer_bytes_max=MESSAGE_BYTES_MAX)
+    def _receipts(self, session: Session, name: bytes) -> DriverReceipts:
+        return DriverReceipts(self._server.database, session, blake2b(name, digest_size=SESSION_BYTES).digest(),
+                              MESSAGE_BYTES_MAX)
 
     def newest_receipt(self, session: Session, name: bytes) -> int:
         return self._receipts(session, name).newest

@@ -1,6 +1,7 @@
 """Passes a command of MongoDB's protocol from a follower to the leader, for a client that talks to one node only.
 
-Only between nodes of one machine, whose traffic is not encrypted.
+Only until `cluster finalize` lets followers run commands themselves, and only between nodes of one machine, whose
+traffic is not encrypted.
 """
 from __future__ import annotations
 

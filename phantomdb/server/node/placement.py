@@ -1,0 +1,70 @@
+"""Whether a client's calls may run at this node, and the term with which its session ends.
+
+    hello has                  a follower
+    "unreachable": [...]       keeps the client if tables are spread, or if its leader is among these addresses
+    "read": "nearest"          keeps it, and goes on answering when the leader changes, unless the session holds a lock
+    neither                    sends it to the leader
+"""
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from phantomdb.core.errors import InvalidArgument
+
+if TYPE_CHECKING:
+    from phantomdb.core.storage.term import Term
+    from phantomdb.server.cluster.home import Home
+
+
+class Placement:
+    """Of one connection. `ended` is called when its term is over."""
+
+    def __init__(self, home: Home | None, ended: Callable[[], object]) -> None:
+        self._home, self._ended = home, ended
+        self._reads_anywhere, self._max_staleness_s = False, 0.0
+        self._unreachable: list[str] | None = None
+        self._term: Term | None = None                       # of the last call
+        self._forget_term: Callable[[], object] | None = None            # set once the session is bound to a term
+        self.is_loose = False                                # the last call had a term, and the session outlives it
+
+    def greet(self, greeting: dict[str, object]) -> None:
+        staleness, unreachable = greeting.get("max_staleness_s") or 0, greeting.get("unreachable")
+        if not isinstance(staleness, int | float | str) or not isinstance(unreachable, list | None):
+            raise InvalidArgument('hello: "max_staleness_s" is a number, and "unreachable" a list of addresses')
+        self._reads_anywhere, self._max_staleness_s = greeting.get("read") == "nearest", float(staleness)
+        self._unreachable = unreachable
+
+    @property
+    def may_write(self) -> bool:
+        """Whether a commit can succeed here, as of the last call."""
+        return self._term is not None or not self._reads_anywhere
+
+    def require(self) -> None:
+        """Called before each call. Raises NotLeader."""
+        home, unreachable = self._home, self._unreachable
+        if home is None or (member := home.member) is None:
+            if home is not None:
+                home.require()
+            return
+        is_bound = self._forget_term is not None
+        term = self._term = home.require(
+            reads_anywhere=self._reads_anywhere, max_staleness_s=self._max_staleness_s,
+            needs_leader=not is_bound and (unreachable is None or not member.keeps(unreachable)))
+        if is_bound or term is None:
+            return
+        if term.is_remote and self._reads_anywhere:
+            self.is_loose = True
+        elif term.is_remote and not member.keeps(unreachable or ()):     # another leader was elected meanwhile
+            raise member.elsewhere()
+        else:
+            self.bind()
+
+    def bind(self) -> None:
+        """The session ends with the term of its last call."""
+        if self._term is not None:
+            self._forget_term, self.is_loose = self._term.watch(self._ended), False
+
+    def close(self) -> None:
+        if self._forget_term is not None:
+            self._forget_term()
