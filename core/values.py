@@ -29,7 +29,7 @@ from enum import IntEnum
 from importlib import import_module
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core._ext.values import objects as _objects
 
 MAX_DECIMAL_PRECISION = 1000             # declared; as PostgreSQL
@@ -155,6 +155,7 @@ class Enumeration:
     schema: int
     name: str
     labels: tuple[str, ...] = ()
+    comment: str = field(default="", compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -167,6 +168,7 @@ class Composite:
     name: str
     names: tuple[str, ...]
     types: tuple[Type, ...]
+    comment: str = field(default="", compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,6 +186,14 @@ class Type:
     enumeration: Enumeration | None = None               # text: one of its labels
     form: str = ""                       # text: "bit", "timetz", "inet", ...; core/query/values/forms.py
     composite: Composite | None = None   # text of the form "record": its fields
+    # The name of a type of PostgreSQL that has the same values and operations here: "json", "oid", "varchar" without a
+    # length, ... Only clients see it (core/catalog/system/types.py).
+    alias: str = field(default="", compare=False)
+
+    @property
+    def aliases(self) -> str:
+        """What tells equal types apart, for the keys of caches."""
+        return self.alias if self.element is None else f"{self.alias}[{self.element.aliases}]"
 
     @property
     def is_number(self) -> bool:
@@ -255,7 +265,14 @@ TIMETZ = Type(Kind.TEXT, form="timetz")
 INET = Type(Kind.TEXT, form="inet")
 CIDR = Type(Kind.TEXT, form="cidr")
 MACADDR = Type(Kind.TEXT, form="macaddr")
-REGCLASS = Type(Kind.TEXT, form="regclass")              # a parameter or variable: the name of a relation
+REGCLASS = Type(Kind.TEXT, form="regclass")              # the name of a relation, which converts to and from its oid
+REGTYPE = Type(Kind.TEXT, form="regtype")
+REGPROC = Type(Kind.TEXT, form="regproc")
+# The forms that name objects of the catalog. The function of the same name converts: functions/object_names.py.
+OBJECT_NAMES = ("regclass", "regtype", "regproc", "regprocedure", "regnamespace", "regrole")
+VECTORS = ("int2vector", "oidvector")                    # aliases of arrays whose text is "1 2 3"
+OID = Type(Kind.INT, 64, alias="oid")
+NAME = Type(Kind.TEXT, alias="name")
 VOID = Type(Kind.TEXT, form="void")                      # of a function that returns nothing: ""
 ANY = Type(Kind.ANY)
 

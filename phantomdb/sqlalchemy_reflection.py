@@ -14,6 +14,7 @@ from sqlalchemy.dialects import postgresql as pg
 from sqlalchemy.dialects.postgresql.base import PGDialect
 from sqlalchemy.engine.reflection import ObjectKind, ObjectScope, cache
 
+from phantomdb.core.catalog.system import definitions, written
 from phantomdb.core.catalog.system import objects as o
 from phantomdb.core.catalog.objects import (
     TEMPORARY_SCHEMA, Column, ForeignKey, Index, IndexState, Schema, Sequence, Table, View,
@@ -105,7 +106,7 @@ def _columns(reader: _Reader, of: Relation, schema: str | None) -> list[dict[str
 
 
 def _column(reader: _Reader, column: Column, schema: str | None) -> dict[str, Any]:
-    type_, default = reader.type(column.type), o.default_of(reader.catalog, column)
+    type_, default = reader.type(column.type), written.default_of(reader.catalog, column)
     is_serial = default is not None and column.sequence is not None
     if is_serial and schema is not None:                     # qualify the name if the caller gave a schema
         default = re.sub(r"^(nextval\(')([^.]+)$", rf'\1"{schema}".\2', default or "")
@@ -152,15 +153,15 @@ def _foreign_key(reader: _Reader, of: Relation, key: ForeignKey, schema: str | N
             "referred_table": target.name, "referred_columns": _names(target, key.target_columns), "options": options}
 
 
-def _indexes(_reader: _Reader, of: Relation, _schema: str | None) -> list[dict[str, Any]]:
+def _indexes(reader: _Reader, of: Relation, _schema: str | None) -> list[dict[str, Any]]:
     indexes = of.indexes if isinstance(of, Table) else ()
-    return [_index(of, index) for index in sorted(indexes, key=lambda index: index.name)]
+    return [_index(reader, of, index) for index in sorted(indexes, key=lambda index: index.name)]
 
 
-def _index(of: Relation, index: Index) -> dict[str, Any]:
+def _index(reader: _Reader, of: Relation, index: Index) -> dict[str, Any]:
     assert isinstance(of, Table)
     computed = [bool(part.path) or part.column is None for part in index.columns]
-    texts = [o.index_part(of, part) if is_computed else of.column_by_id(part.column or 0).name
+    texts = [written.index_part(reader.catalog, of, part) if is_computed else of.column_by_id(part.column or 0).name
              for part, is_computed in zip(index.columns, computed, strict=True)]
     description: dict[str, Any] = {"name": index.name, "unique": index.is_unique, "column_names": texts}
     if any(computed):
@@ -175,7 +176,7 @@ def _index(of: Relation, index: Index) -> dict[str, Any]:
     if index.is_constraint:
         description["duplicates_constraint"] = index.name
     options: dict[str, Any] = {}
-    if parameters := o.index_parameters(index):
+    if parameters := definitions.index_parameters(index):
         options["postgresql_with"] = parameters
     if index.predicate is not None:
         options["postgresql_where"] = index.predicate.text
@@ -322,4 +323,4 @@ class ReflectingDialect(PGDialect):
         view = self._relation(connection, view_name, schema)
         if not isinstance(view, View):
             raise exc.NoSuchTableError(f"{schema}.{view_name}" if schema else view_name)
-        return o.view_definition(view)
+        return f" {view.text};"

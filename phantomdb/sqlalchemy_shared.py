@@ -6,7 +6,6 @@ Their catalog is in another process, so an Inspector asks for it by the queries 
 """
 from __future__ import annotations
 
-import operator
 from functools import cached_property
 from inspect import getattr_static
 from typing import Any
@@ -28,10 +27,10 @@ class _ByQueries(PGDialect):
 
     @cached_property
     def _index_query(self) -> Any:
-        """PostgreSQL's int2vector counts the columns of an index from 0; our array counts from 1."""
+        """The query counts the columns of an index from 0; servers of release 799e944 count from 1."""
         def replaced(element: Any, **_options: Any) -> Any:
-            is_next = isinstance(element, sql.elements.BinaryExpression) and element.operator is operator.add
-            return element.left if is_next and getattr(element.left, "name", "") == "ord" else None
+            is_position = isinstance(element, sql.functions.Function) and element.name == "generate_subscripts"
+            return element - sql.func.array_lower(*element.clauses) if is_position else None
 
         return sql.visitors.replacement_traverse(super()._index_query, {}, replaced)
 

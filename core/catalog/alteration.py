@@ -18,6 +18,7 @@ from phantomdb.core.catalog.definition import (
     add_sequence,
     check_expressions,
     new_column,
+    with_sequence_type,
 )
 from phantomdb.core.catalog.dependencies import (
     columns_of,
@@ -191,6 +192,8 @@ def change_type(catalog: Catalog, after: Table, column: Column, conversion: Stor
     if (column.identity or column.sequence is not None) and changed.type.kind is not Kind.INT:
         raise InvalidDefinition(f'column "{column.name}" takes its values from a sequence: its type must be smallint, '
                                 "integer or bigint", table=of.name, column=column.name)
+    if column.identity and column.sequence is not None:
+        catalog = with_sequence_type(catalog, column.sequence, changed.type)
     keys = [(user, key) for user, key in catalog.referencing(of.id) if column.id in key.target_columns]
     for user, key in [*keys, *((of, key) for key in of.foreign_keys if column.id in key.columns or (
             key.target == of.id and column.id in key.target_columns))]:

@@ -35,6 +35,7 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.query.errors import (
+    DuplicateDatabase,
     DuplicateFunction,
     DuplicateObject,
     DuplicateSchema,
@@ -362,7 +363,7 @@ def _raise_duplicate(item: CatalogObject | None, taken: _Name) -> None:
     if isinstance(item, Schema):
         raise DuplicateSchema(f'schema "{name}" already exists')
     if isinstance(item, Database):
-        raise DuplicateObject(f'database "{name}" already exists')
+        raise DuplicateDatabase(f'database "{name}" already exists')
     if isinstance(item, RoleDefinition):
         raise DuplicateObject(f'role "{name}" already exists')
     if isinstance(item, Enumeration | Composite | Domain):

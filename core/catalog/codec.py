@@ -122,8 +122,8 @@ def _pack(value: object, depth: int, packer: Packer) -> None:
         return
     if depth == 0:
         raise StatementTooComplex
-    if kind is Type:
-        packer.pack(_type_as_lists(value))
+    if type(value) is Type and not (value.element or value.parts or value.enumeration or value.composite):
+        packer.pack(_type_as_lists(value, value.alias))
     elif kind is tuple or kind is list:
         _pack_all("t" if kind is tuple else "l", cast("tuple[object, ...]", value), depth - 1, packer)
     elif kind is dict:
@@ -149,7 +149,7 @@ def _pack(value: object, depth: int, packer: Packer) -> None:
 
 
 @lru_cache(256)
-def _type_as_lists(value: Type) -> object:
+def _type_as_lists(value: Type, _alias: str) -> object:
     """What its bytes say, to be packed in one call: most columns have one of a few types."""
     from msgpack import Packer, unpackb
     packer = Packer(autoreset=False)

@@ -64,6 +64,7 @@ class KeyDefinition:
     is_deferrable: bool = False
     is_deferred: bool = False
     nulls_distinct: bool = True
+    included: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +110,7 @@ class IndexDefinition:
     is_multi_key: bool = False
     ttl_s: float | None = None
     included: tuple[int, ...] = ()
+    method: str = "btree"
 
 
 # -------------------------------------------------------------------- adding
@@ -155,7 +157,8 @@ def _add_unique(catalog: Catalog, table: Table, definition: KeyDefinition) -> Ch
     name = definition.name or names.for_relation(catalog, table, definition.columns, "key")
     index = Index(catalog.new_id(), name, tuple(IndexColumn(column.id) for column in columns), is_unique=True,
                   is_constraint=True, is_deferrable=definition.is_deferrable, is_deferred=definition.is_deferred,
-                  nulls_distinct=definition.nulls_distinct, state=IndexState.WRITE_ONLY)
+                  nulls_distinct=definition.nulls_distinct, state=IndexState.WRITE_ONLY, included=tuple([
+                      column.id for name in definition.included for column in columns_named(table, [name], "key")]))
     return Change(catalog.with_object(table.with_index(index)), (BuildIndex(table.id, index.id),), index.id)
 
 
@@ -282,7 +285,7 @@ def create_index(catalog: Catalog, table: int, definition: IndexDefinition) -> C
     index = Index(catalog.new_id(), name, definition.columns, is_unique=definition.is_unique,
                   nulls_distinct=definition.nulls_distinct, predicate=definition.predicate,
                   is_multi_key=definition.is_multi_key, ttl_s=definition.ttl_s, state=IndexState.WRITE_ONLY,
-                  included=definition.included)
+                  included=definition.included, method=definition.method)
     return Change(catalog.with_object(of.with_index(index)), (BuildIndex(of.id, index.id),), index.id)
 
 
@@ -296,6 +299,15 @@ def _check_expiry(table: Table, columns: Sequence[IndexColumn], ttl_s: float | N
         raise InvalidDefinition("an index with a time to live has one column, a date or a timestamp", table=table.name)
     if not ttl_s >= 0:
         raise InvalidDefinition("the time to live must not be negative", table=table.name)
+
+
+def set_validity(catalog: Catalog, table: int, name: str, is_valid: bool) -> Catalog:
+    """Notes whether all rows have been tested against a check or foreign key."""
+    of = catalog.table(table)
+    after = replace(
+        of, checks=tuple([replace(item, is_valid=is_valid) if item.name == name else item for item in of.checks]),
+        foreign_keys=tuple([replace(key, is_valid=is_valid) if key.name == name else key for key in of.foreign_keys]))
+    return catalog if after == of else catalog.with_object(after)
 
 
 def set_expiry(catalog: Catalog, table: int, index: str, ttl_s: float | None) -> Catalog:

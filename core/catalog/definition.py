@@ -268,11 +268,20 @@ def create_sequence(catalog: Catalog, schema: int, definition: SequenceDefinitio
     return Change(catalog.with_object(sequence), created=sequence.id)
 
 
-def alter_sequence(catalog: Catalog, sequence: int, definition: SequenceDefinition) -> Catalog:
+def alter_sequence(catalog: Catalog, sequence: int, definition: SequenceDefinition,
+                   kind: Type | None = None) -> Catalog:
     """Changes everything but name and owner to the definition; the counter continues. InvalidParameterValue."""
     old = catalog.sequence(sequence)
-    kind = catalog.table(old.owner[0]).column_by_id(old.owner[1]).type if old.owner else BIGINT
-    return catalog.with_object(_sequence(old, definition, kind))
+    return catalog.with_object(_sequence(old, definition, kind or Type(Kind.INT, old.bits)))
+
+
+def with_sequence_type(catalog: Catalog, sequence: int, kind: Type) -> Catalog:
+    """Limits that were those of the old type become those of the new one. InvalidParameterValue."""
+    old = catalog.sequence(sequence)
+    limit = 1 << old.bits - 1
+    return alter_sequence(catalog, sequence, SequenceDefinition(
+        old.name, old.start, old.increment, None if old.minimum == -limit else old.minimum,
+        None if old.maximum == limit - 1 else old.maximum, old.is_cyclic, old.cache), kind)
 
 
 def add_sequence(catalog: Catalog, table: int, column: int, definition: SequenceDefinition) -> Catalog:
@@ -304,8 +313,9 @@ def _sequence(sequence: Sequence, definition: SequenceDefinition, kind: Type) ->
             (definition.cache < 1, f"CACHE ({definition.cache}) must be greater than zero")):
         if is_wrong:
             raise InvalidParameterValue(reason)
-    return replace(sequence, start=start, increment=step, minimum=minimum, maximum=maximum,
-                   is_cyclic=definition.is_cyclic, cache=definition.cache)
+    sequence = replace(sequence, start=start, increment=step, minimum=minimum, maximum=maximum,
+                       is_cyclic=definition.is_cyclic, cache=definition.cache, declared_bits=0)
+    return sequence if sequence.bits == kind.bits else replace(sequence, declared_bits=kind.bits)
 
 
 # -------------------------------------------------------------------- views
@@ -336,13 +346,14 @@ def create_view(catalog: Catalog, schema: int, definition: ViewDefinition, or_re
     for number in depends_on:
         catalog.relation(number)
     old = catalog.find((schema,), definition.name) if or_replace else None
-    if old is not None and not isinstance(old, View):
+    if old is not None and (not isinstance(old, View) or old.partition is not None):
         raise WrongObjectType(f'"{old.name}" is not a view', table=old.name)
     view = View(old.id if old else catalog.new_id(), schema, names.checked(definition.name), definition.column_names,
                 definition.column_types, definition.text, definition.query, depends_on, definition.check_option)
     over: list[View] = []
     if old is not None:
         _check_replacement(old, view)
+        view = replace(view, comment=old.comment, column_comments=old.column_comments)
         over = views_over(catalog, old.id)
         if view.id in depends_on or any(item.id in depends_on and catalog.get(item.id) is item for item in over):
             raise InvalidDefinition(f'view "{view.name}" would depend on itself', table=view.name)

@@ -55,7 +55,10 @@ def tables_of(query: plan.Query) -> set[int]:
 
 
 def uses_column(view: View, table: int, column: int) -> bool:
-    """Whether the view uses the column explicitly; a scan does not count, since it lists all columns of its table."""
+    """Whether the view uses the column explicitly; a scan does not count, since it lists all columns of its table.
+    Nor does a partition, which follows its table."""
+    if view.partition is not None:
+        return False
     scanned: set[int] = set()
     named: set[int] = set()
     waiting: list[object] = [view.query]
@@ -149,7 +152,7 @@ def drop_relations(catalog: Catalog, ids: Iterable[int], cascade: bool) -> Chang
         item = waiting.pop(0)
         over: list[Relation] = [catalog.relation(view.id) for view in catalog.dependents(item.id)
                                 if view.id not in doomed]
-        dependents += [describe(view) for view in over]
+        dependents += [describe(view) for view in over if not (isinstance(view, View) and view.partition)]
         for more in [*catalog.owned_sequences(item.id), *over]:
             if more.id not in doomed:
                 doomed[more.id] = more

@@ -4,7 +4,7 @@
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import IndexColumn, Table
@@ -30,9 +30,9 @@ def constraint_names(table: Table) -> set[str]:
     return names | {table.primary_key_name} - {""}
 
 
-def for_relation(catalog: Catalog, table: Table, columns: Sequence[str], label: str) -> str:
-    """A name for an index or a sequence of the table that is free in its schema."""
-    taken = constraint_names(table) | {table.name}
+def for_relation(catalog: Catalog, table: Table, columns: Sequence[str], label: str, others: Iterable[str] = ()) -> str:
+    """A name for an index or a sequence of the table that is free in its schema, and none of `others`."""
+    taken = constraint_names(table) | {table.name, *others}
     return _free(table.name, "_".join(columns), label,
                  lambda name: name in taken or catalog.is_taken(table.schema, name))
 

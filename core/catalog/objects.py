@@ -91,6 +91,8 @@ class Database:
     name: str
     grants: tuple[Grant, ...] | None = None
     default_grants: tuple[DefaultGrant, ...] = ()
+    extensions: tuple[str, ...] = ()                     # CREATE EXTENSION; their functions are built in
+    comment: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,6 +101,7 @@ class Schema:
     database: int
     name: str
     grants: tuple[Grant, ...] | None = None
+    comment: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,6 +137,7 @@ class IndexColumn:
     path: tuple[str | int, ...] = ()
     is_descending: bool = False
     nulls_first: bool = False
+    operator_class: str = ""                             # as declared; it has no effect
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,6 +155,10 @@ class Index:
     ttl_s: float | None = None                           # rows expire this long after the moment in the column
     state: IndexState = IndexState.PUBLIC
     included: tuple[int, ...] = ()                           # INCLUDE: listed, but not stored in entries
+    method: str = "btree"                                # as declared; every index is an ordered one
+    comment: str = ""
+    partition: int | None = None                         # id of the partition that it belongs to: partitions/
+    is_primary: bool = False                             # ... as its primary key
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,6 +166,9 @@ class Check:
     name: str
     condition: StoredExpression
     domain: int | None = None                            # id of the domain it comes from: core/catalog/domains.py
+    is_valid: bool = True                                # False: NOT VALID, older rows may violate it
+    comment: str = ""
+    partition: int | None = None
 
 
 class Action(StrEnum):
@@ -181,6 +192,10 @@ class ForeignKey:
     on_update: Action = Action.NO_ACTION
     is_deferrable: bool = False
     is_deferred: bool = False
+    is_valid: bool = True                                # False: NOT VALID, older rows may violate it
+    comment: str = ""
+    partition: int | None = None
+    condition: StoredExpression | None = None            # it holds only for these rows, those of the partition
 
 
 @dataclass(frozen=True, slots=True)
@@ -235,6 +250,38 @@ class Trigger:
     arguments: tuple[str, ...] = ()                      # TG_ARGV
     on_truncate: bool = False
     is_enabled: bool = True
+    comment: str = ""
+    partition: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Partitioning:
+    """PARTITION BY: how a table, or a partition, is divided (partitions/). `strategy`: "range", "list" or "hash"."""
+
+    strategy: str
+    key: tuple[StoredExpression, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Bound:
+    """FOR VALUES. DEFAULT has none of the fields. In a range, the texts MINVALUE and MAXVALUE stand for themselves."""
+
+    listed: tuple[Expression, ...] = ()
+    low: tuple[Expression | str, ...] = ()
+    high: tuple[Expression | str, ...] = ()
+    modulus: int = 0
+    remainder: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Partition:
+    """What makes a view a partition. `root`: the table that holds the rows; `parent`: that table, or a partition."""
+
+    root: int
+    parent: int
+    bound: Bound
+    partitioning: Partitioning | None = None
+    index_names: tuple[tuple[int, str], ...] = ()        # of its parts of the root's indexes, by their ids; 0: the key
 
 
 @dataclass(frozen=True, slots=True)
@@ -266,6 +313,7 @@ class Table:
     forces_row_security: bool = False                    # only shown: the owner is the admin, whom no rule concerns
     policies: tuple[Policy, ...] = ()
     spread_by: tuple[int, ...] = ()                      # column ids of PARTITION BY HASH: spreading.py
+    partitioning: Partitioning | None = None
 
     def column(self, name: str) -> Column | None:
         return next((column for column in self.columns if column.name == name), None)
@@ -311,6 +359,9 @@ class View:
     is_invoker: bool = False                             # security_invoker: it reads with the rights of its user
     is_barrier: bool = False                             # security_barrier, only shown: every view is one
     reads: tuple[tuple[int, tuple[int, ...]], ...] = ()  # if `is_invoker`: the views that it names, with their columns
+    comment: str = ""
+    column_comments: tuple[tuple[int, str], ...] = ()    # (position from 1, text)
+    partition: Partition | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -326,6 +377,13 @@ class Sequence:
     cache: int = 1
     owner: tuple[int, int] | None = None                 # (table, column) with which the sequence is dropped
     grants: tuple[Grant, ...] | None = None
+    declared_bits: int = 0                               # of its type, unless its limits tell them
+    comment: str = ""
+
+    @property
+    def bits(self) -> int:
+        limit = self.maximum + 1 if self.increment > 0 else -self.minimum
+        return self.declared_bits or {1 << 15: 16, 1 << 31: 32}.get(limit, 64)
 
 
 @dataclass(frozen=True, slots=True)
@@ -339,6 +397,7 @@ class Domain:
     is_nullable: bool = True
     default: StoredExpression | None = None
     checks: tuple[Check, ...] = ()
+    comment: str = ""
 
 
 VALUE_ID = 1
@@ -378,6 +437,7 @@ class Function:
     settings: tuple[tuple[str, str], ...] = ()           # SET: (name, value) for the time of a call
     grants: tuple[Grant, ...] | None = None
     is_definer: bool = False                             # SECURITY DEFINER: it runs as the admin
+    comment: str = ""
 
     @property
     def signature(self) -> str:

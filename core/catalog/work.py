@@ -10,6 +10,7 @@ from typing import NamedTuple
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import StoredExpression, Table
+from phantomdb.core.query.plan import Expression
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,6 +88,27 @@ class ValidateForeignKey:
 
 
 @dataclass(frozen=True, slots=True)
+class RefuseRows:
+    """Checks that the condition is true for no row of a table, which `before` describes. CheckViolation."""
+
+    table: int
+    before: Table
+    condition: Expression
+    message: str
+
+
+@dataclass(frozen=True, slots=True)
+class TransferRows:
+    """Takes the rows for which the condition is true out of a table, which `before` describes, and puts them into
+    `target`, whose columns have the same names. Without a condition it copies all rows."""
+
+    table: int
+    before: Table
+    condition: Expression | None
+    target: int | None
+
+
+@dataclass(frozen=True, slots=True)
 class RebindView:
     """A view over a view that was replaced. Its text is compiled again and passed to create_view(or_replace=True)."""
 
@@ -102,7 +124,7 @@ class EndAtCommit:
 
 
 RowWork = (DropRange | BuildIndex | FillColumn | RewriteRows | ValidateNotNull | ValidateCheck | ValidateForeignKey
-           | ConvertColumn | MoveRows | RebindView | EndAtCommit)
+           | ConvertColumn | MoveRows | RefuseRows | TransferRows | RebindView | EndAtCommit)
 
 
 class Change(NamedTuple):

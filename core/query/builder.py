@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from decimal import Decimal
 from typing import NamedTuple, NoReturn
 
+from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import (
     CannotCoerce, DatatypeMismatch, FeatureNotSupported, UndefinedColumn, UndefinedFunction, UndefinedParameter,
@@ -23,8 +24,8 @@ from phantomdb.core.query.values.coercion import Context
 from phantomdb.core.query.values.numbers import numeric_in_range
 from phantomdb.core.query.values.parameters import foreign
 from phantomdb.core.values import (
-    ANY, BIGINT, BOOL, DOUBLE, INT, MAX_DECIMAL_PRECISION, NULL, NUMERIC, TEXT, TIMETZ, Kind, Type, Value, array,
-    decimal,
+    ANY, BIGINT, BOOL, DOUBLE, INT, MAX_DECIMAL_PRECISION, NULL, NUMERIC, OBJECT_NAMES, OID, TEXT, TIMETZ, Kind, Type,
+    Value, array, decimal,
 )
 
 COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
@@ -128,6 +129,8 @@ class Builder:
              position: int | None = None) -> plan.Expression:
         """`expression` as `target`. CannotCoerce: there is no such conversion."""
         source = expression.type
+        if (source.form or target.form) and (converted := _by_oid(expression, target)) is not None:
+            return converted if converted.type == target else self.cast(converted, target, is_explicit=is_explicit)
         if isinstance(expression, plan.Literal) and is_untyped(expression):
             return self._typed(expression, target, is_explicit, position)
         if isinstance(expression, plan.Parameter) and is_untyped(expression):
@@ -285,7 +288,8 @@ class Builder:
             resolved = resolve(name, [argument.type for argument in arguments],
                                untyped=[is_untyped(argument) for argument in arguments], position=position)
         except UndefinedFunction:
-            arguments = self._with_typed_fields(name, arguments)
+            arguments = self._with_typed_fields(name, [self.cast(argument, TEXT) if argument.type.form in OBJECT_NAMES
+                                                       else argument for argument in arguments])
             resolved = resolve(name, [argument.type for argument in arguments],
                                untyped=[is_untyped(argument) for argument in arguments], position=position)
         return [self.cast(argument, type_, is_explicit=False, position=position)
@@ -356,6 +360,23 @@ class Builder:
     @staticmethod
     def negate(condition: plan.Expression) -> plan.Call:
         return plan.Call(BOOL, "not", (condition,))
+
+
+def _by_oid(expression: plan.Expression, target: Type) -> plan.Expression | None:
+    """A conversion to regclass and its like, or from them to a number, as calls: the name is looked up when the plan
+    runs, and only if it is needed. None: it is another conversion."""
+    source = expression.type
+    if source.form in OBJECT_NAMES and target.kind is Kind.INT:
+        if isinstance(expression, plan.Call) and expression.name == source.form:
+            return expression.arguments[0]
+        return plan.Call(OID, source.form, (plan.Cast(TEXT, expression),))
+    if target.form not in OBJECT_NAMES or source.form or source.kind not in (Kind.INT, Kind.TEXT):
+        return None
+    if is_untyped(expression):
+        expression = replace(expression, is_untyped=False)   # type: ignore[call-arg]
+    if source.kind is Kind.TEXT:
+        expression = plan.Call(OID, target.form, (expression,))
+    return plan.Call(target, target.form, (expression if expression.type == OID else plan.Cast(OID, expression),))
 
 
 def _numeric_as_text(expression: plan.Expression, target: Type, is_explicit: bool) -> plan.Expression:

@@ -6,7 +6,7 @@ do. Threads of other libraries do not inherit it, so vector/functions.py passes 
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -19,6 +19,7 @@ from phantomdb.core.roles import AnyRole, Role
 if TYPE_CHECKING:
     from random import Random
 
+    from phantomdb.core.catalog.objects import CatalogObject
     from phantomdb.core.values import Type
 
 POSTGRESQL_VERSION = "15.0"              # the version whose rules we follow, which clients check
@@ -86,6 +87,12 @@ class Configuration(Protocol):
 
     def change(self, name: str, value: str, is_local: bool) -> str:
         """Changes a setting and returns its new value. UndefinedObject, InvalidParameterValue, FeatureNotSupported."""
+
+    def listed(self, table: str) -> Iterable[Mapping[str, object]]:
+        """The rows of pg_cursors or pg_prepared_statements."""
+
+    def resolved(self, owner: CatalogObject, expression: str | None = None) -> str:
+        """The text of a view's query, or an expression of `owner`, with names that the present search path finds."""
 
 
 def _utc_now() -> datetime.datetime:

@@ -96,6 +96,10 @@ class DuplicateStatement(DuplicateObject):
     code, sqlstate = "duplicate_statement", "42P05"
 
 
+class DuplicateDatabase(DuplicateObject):
+    code, sqlstate = "duplicate_database", "42P04"
+
+
 class UndefinedCursor(QueryError):
     code, sqlstate = "undefined_cursor", "34000"
 

@@ -20,13 +20,16 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass, field
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.rows.row_format import ColumnIndex
 from phantomdb.core._ext.rows.write_rules import ReferenceRule
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
 from phantomdb.core._ext.values.key_tuple import KeyCodec
+from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import ForeignKey, Index, IndexState, Table
 from phantomdb.core.query.errors import QueryError
+from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.query.values.casts import caster
 from phantomdb.core.query.values.coercion import without_parameters
 from phantomdb.core.tables import violations
@@ -52,6 +55,12 @@ class Reference(ReferenceRule):
         self._convert = _conversion([child.table.columns[at].type for at in children],
                                     [parent.table.columns[at].type for at in parents])
 
+        self._condition = key.condition and compile_expression(key.condition.bound, child.positions,
+                                                               EvaluationContext())
+        if key.condition is not None:                        # the writer decodes these columns, and watches them
+            children = sorted({*children, *(child.positions[number] for number in columns_of(key.condition))})
+        is_on_bytes = self._convert is None and key.condition is None
+
         self._parent_index = None if sorted(key.target_columns) == sorted(parent.table.primary_key) else next(
             index for index in parent.indexes if index.index.is_unique and _is_plain(index.index)
             and not index.index.is_deferrable and sorted(_columns(index.index)) == sorted(key.target_columns))
@@ -61,10 +70,10 @@ class Reference(ReferenceRule):
         self._in_parent_order = picker(order)
         # equal intervals may have different keys, so they are compared in one spelling
         self._has_intervals = keys.first_interval is not None
-        of_child = None if self._convert is not None or not keys.is_plain or self._has_intervals else ColumnIndex(
+        of_child = None if not is_on_bytes or not keys.is_plain or self._has_intervals else ColumnIndex(
             keys.prefix, keys.codec, [children[at] for at in order], len(child.positions), True, False)
 
-        access = _child_access(child, key) if self._convert is None else None
+        access = _child_access(child, key) if is_on_bytes else None
         self._child_index, order = access or (None, [])
         self._in_child_order = None if access is None else picker(order)
         keys = (self._child_index or child).keys
@@ -86,7 +95,7 @@ class Reference(ReferenceRule):
         """The key of the row's parent: empty if no parent can have its values, None if it needs no parent because a
         value is NULL (MATCH SIMPLE)."""
         values = self._pick_child(row)
-        if None in values:
+        if None in values or (self._condition is not None and not self._condition(row)):
             return None
         if self._convert is not None:
             try:

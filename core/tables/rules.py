@@ -181,9 +181,13 @@ class TableRules(RowRules):
         return violations.not_null(self.table, position, row)
 
     def failed_check(self, name: str, row: Sequence[Value]) -> Exception:
+        if self.table.partitioning is not None:
+            return violations.of_partitioned(self.catalog, self.table, name, row)
         return violations.check(self.table, name, row)
 
     def hidden_by_view(self, view: str, row: Sequence[Value]) -> Exception:
+        if any(item.partition and item.name == view for item in self.catalog.dependents(self.number)):
+            return violations.outside_partition(self.table, view, row)
         return violations.check_option(self.table, view, row)
 
     def out_of_range(self, position: int) -> Exception:

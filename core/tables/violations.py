@@ -3,7 +3,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.values.document import encode, to_json_text
+from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import ForeignKey, Index, Table
 from phantomdb.core.query.errors import (
     CannotCoerce, CheckOptionViolation, CheckViolation, ForeignKeyViolation, NotNullViolation, UniqueViolation,
@@ -30,6 +32,32 @@ def check(table: Table, name: str, row: Sequence[Value]) -> CheckViolation:
                           table=table.name, constraint=name, detail=_failing_row(table, row))
 
 
+def declared(catalog: Catalog, table: Table, name: str) -> tuple[Table, str]:
+    """A check of a partition with the names that the user knows (core/catalog/partitions)."""
+    partition = next((item.partition for item in table.checks if item.name == name), None)
+    if partition is None:
+        return table, name
+    return replace(table, name=catalog.relation(partition).name), name.removeprefix(f"{partition} ")
+
+
+def of_partitioned(catalog: Catalog, table: Table, name: str,
+                   row: Sequence[Value]) -> CheckViolation | NotNullViolation:
+    """check() for a table with partitions, some of whose checks stand for other rules."""
+    from phantomdb.core.catalog.partitions.shown import NOT_NULL, ROUTING
+    table, name = declared(catalog, table, name)
+    if name == ROUTING:
+        return CheckViolation(f'no partition of relation "{table.name}" found for row', table=table.name,
+                              detail=_failing_row(table, row))
+    if name.startswith(NOT_NULL):
+        return not_null(table, table.columns.index(table.column_by_id(int(name.removeprefix(NOT_NULL)))), row)
+    return check(table, name, row)
+
+
+def outside_partition(table: Table, partition: str, row: Sequence[Value]) -> CheckViolation:
+    return CheckViolation(f'new row for relation "{partition}" violates partition constraint', table=partition,
+                          detail=_failing_row(table, row))
+
+
 def check_option(table: Table, view: str, row: Sequence[Value]) -> CheckOptionViolation:
     return CheckOptionViolation(f'new row violates check option for view "{view}"', table=view,
                                 detail=_failing_row(table, row))
@@ -44,6 +72,9 @@ def null_in_column(table: Table, position: int) -> NotNullViolation:
 
 def check_of_some_row(table: Table, name: str) -> CheckViolation:
     """For a row that is older than the constraint."""
+    if name.startswith("\x01"):                              # one of those that stand for rules of partitions
+        return CheckViolation(f'some row of relation "{table.name}" has no partition, or NULL where the partition '
+                              "takes none", table=table.name)
     return CheckViolation(f'check constraint "{name}" of relation "{table.name}" is violated by some row',
                           table=table.name, constraint=name)
 
@@ -72,6 +103,7 @@ def _duplicate(table: Table, constraint: str, names: Sequence[str], types: Seque
 
 def missing_parent(table: Table, key: ForeignKey, target: Table, values: Sequence[Value]) -> ForeignKeyViolation:
     """A row references a parent that does not exist."""
+    key = replace(key, name=key.name.removeprefix(f"{key.partition} "))
     columns = [table.column_by_id(number) for number in key.columns]
     shown = _pairs([column.name for column in columns], [column.type for column in columns], values)
     return ForeignKeyViolation(
@@ -81,6 +113,7 @@ def missing_parent(table: Table, key: ForeignKey, target: Table, values: Sequenc
 
 def still_referenced(table: Table, key: ForeignKey, target: Table, values: Sequence[Value]) -> ForeignKeyViolation:
     """A parent is removed while rows of `table` reference it."""
+    key = replace(key, name=key.name.removeprefix(f"{key.partition} "))
     columns = [target.column_by_id(number) for number in key.target_columns]
     shown = _pairs([column.name for column in columns], [column.type for column in columns], values)
     return ForeignKeyViolation(

@@ -30,6 +30,8 @@ from phantomdb.core.catalog.work import (
     FillColumn,
     MoveRows,
     RebindView,
+    RefuseRows,
+    TransferRows,
     RewriteRows,
     RowWork,
     ConvertColumn,
@@ -39,7 +41,7 @@ from phantomdb.core.catalog.work import (
 )
 from phantomdb.core.query.errors import UniqueViolation
 from phantomdb.core.query.rows.evaluate import compile_expression
-from phantomdb.core.tables import violations
+from phantomdb.core.tables import partitions, violations
 from phantomdb.core.tables.constraints import reference_of
 from phantomdb.core.tables.documents import document_index
 from phantomdb.core.tables.index_layout import IndexLayout
@@ -87,6 +89,10 @@ def execute(rows: RowTransaction, work: Iterable[RowWork]) -> Catalog:
                 _convert(rows, item)
             case ValidateNotNull() | ValidateCheck() | ValidateForeignKey():
                 _validate(rows, item)
+            case RefuseRows():
+                partitions.refuse_rows(rows, item)
+            case TransferRows():
+                partitions.transfer_rows(rows, item)
             case RebindView() | EndAtCommit():
                 pass
     return rows.catalog
@@ -200,7 +206,7 @@ def _validate(rows: RowTransaction, item: ValidateNotNull | ValidateCheck | Vali
         holds = dict(layout.checks)[item.name]
         for _, row in rows.scan(layout):
             if holds(row) is False:
-                raise violations.check_of_some_row(table, item.name)
+                raise violations.check_of_some_row(*violations.declared(rows.catalog, table, item.name))
     else:
         reference = reference_of(rows, table, next(key for key in table.foreign_keys if key.name == item.name))
         for _, row in rows.scan(layout):

@@ -5,6 +5,7 @@ dispatches to their modules.
 """
 from __future__ import annotations
 
+import time
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
@@ -48,7 +49,7 @@ class PreparedStatement:
     """A statement of PREPARE, or of a protocol. `types`: as declared, maybe none."""
 
     def __init__(self, statement: parse.Statement, types: tuple[Type, ...]) -> None:
-        self.statement, self.types = statement, types
+        self.statement, self.types, self.created_s = statement, types, time.time()
 
 
 class BaseSqlSession(ABC):
@@ -57,7 +58,7 @@ class BaseSqlSession(ABC):
     def __init__(self, session: Session) -> None:
         self.session = session
         session.configuration = self.configuration = SessionConfiguration(session)
-        self.prepared: dict[str, PreparedStatement] = {}
+        self.prepared: dict[str, PreparedStatement] = self.configuration.prepared
         self.notices = session.notices                       # of the last execute()
         self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
         self._scope: Any = None                              # of the session when _fast was chosen

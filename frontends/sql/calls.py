@@ -7,6 +7,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog.system.extensions import EXTENSION_OF
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import (
     FeatureNotSupported, GroupingError, InvalidColumnReference, SyntaxFailure, UndefinedFunction, WindowingError,
@@ -16,6 +17,7 @@ from phantomdb.core.query.functions.registry import FunctionKind
 from phantomdb.core.query.planning.rewrite import references
 from phantomdb.core.values import INT, TEXT, Kind
 from phantomdb.frontends.sql import clauses as c
+from phantomdb.frontends.sql import catalog_types, record_sets
 from phantomdb.frontends.sql.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.datatypes import type_named
 from phantomdb.frontends.sql.hypothetical import HYPOTHETICAL, bind_hypothetical
@@ -26,8 +28,8 @@ from phantomdb.frontends.sql.scope import Scope
 from phantomdb.frontends.sql.set_returning import bind_set_call
 from phantomdb.frontends.sql.windows import bind_over
 
-# Extensions create these in the schema public, and dumps call them with its name.
-_OF_EXTENSIONS = {"uuid_generate_v4", "gen_random_uuid"}
+# Functions that PostgreSQL has outside of pg_catalog. Extensions create theirs in public, and dumps name that schema.
+_OF_SCHEMAS = {"public": {"gen_random_uuid", *EXTENSION_OF}, "information_schema": {"_pg_expandarray"}}
 # Functions that take a row as well.
 _OF_ROWS = {"row_to_json", "to_json", "to_jsonb"}
 # Names of arguments, all optional.
@@ -49,10 +51,12 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
         return _spelled(binder, name, arguments, position)
     if (value := bind_function(binder, body)) is not None:
         return value
-    if schema and schema != ["pg_catalog"] and (schema != ["public"] or name not in _OF_EXTENSIONS):
+    if schema and schema != ["pg_catalog"] and name not in _OF_SCHEMAS.get(".".join(schema), ()):
         raise UndefinedFunction(f"function {'.'.join([*schema, name])} does not exist", position=position)
     if name in _OF_ROWS and len(arguments) == 1 and (row := RowBinder(binder).as_json(arguments[0])) is not None:
-        return binder.builder.call("to_jsonb", [row], position)
+        return catalog_types.of_call(binder.builder, name, [], binder.builder.call("to_jsonb", [row], position))
+    if name in record_sets.POPULATING and len(arguments) == 2:
+        return record_sets.populated_value(binder, name, arguments, position)
     if name in HYPOTHETICAL and body.get("agg_within_group"):
         return bind_hypothetical(binder, name, arguments, body)
     kind = binder.builder.kind_of(name, len(arguments))
@@ -63,7 +67,8 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
             raise WrongObjectType(f"WITHIN GROUP is required for ordered-set aggregate {name}", position=position)
         listed = name if name not in _JSON_LISTS or "agg_distinct" not in body else "array_agg"
         call = _of_its_level(binder, _aggregate(binder, listed, arguments, body, c.ARGUMENT), position)
-        return _labelled(binder, call, call) if listed == name else binder.builder.call("to_jsonb", [call])
+        value = _labelled(binder, call, call) if listed == name else binder.builder.call("to_jsonb", [call])
+        return catalog_types.of_call(binder.builder, name, [], value)
     if kind is FunctionKind.WINDOW:
         raise WrongObjectType(f"window function {name} requires an OVER clause", position=position)
     if any(option in body for option in ("agg_star", "agg_distinct", "agg_order", "agg_filter", "agg_within_group")):
@@ -71,14 +76,16 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     if body.get("func_variadic"):
         raise FeatureNotSupported("VARIADIC arguments of built-in functions are not supported", position=position)
     if kind is FunctionKind.TABLE:
-        return bind_set_call(binder, name, binder.bind_all(arguments), position)
+        values = binder.bind_all(arguments)
+        return catalog_types.of_call(binder.builder, name, values, bind_set_call(binder, name, values, position))
     if kind is None and len(arguments) == 1 and (type_ := type_named(name)) is not None:
         return binder.builder.cast(binder.bind(arguments[0]), type_, position=position)      # date(x) is x::date
     if name == "pg_typeof" and len(arguments) == 1 and "sval" in arguments[0].get("A_Const", ()):
         return plan.Literal(TEXT, "unknown")
     if any("NamedArgExpr" in argument for argument in arguments):
         return binder.builder.call(name, _by_name(binder, name, arguments), position)
-    return binder.builder.call(name, binder.bind_all(arguments), position)
+    values = binder.bind_all(arguments)
+    return catalog_types.of_call(binder.builder, name, values, binder.builder.call(name, values, position))
 
 
 def _spelled(binder: BaseExpressionBinder, name: str, arguments: list[Node], position: int | None) -> plan.Expression:

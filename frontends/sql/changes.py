@@ -265,7 +265,8 @@ class ChangeBinder:
         if wanted == set(table.primary_key):
             return table.id
         for index in table.indexes:
-            if index.is_unique and _parts(index) == wanted and (index.predicate is None or "whereClause" in body):
+            if index.is_unique and _parts(index) == wanted and (index.predicate is None or "whereClause" in body or (
+                    self._view is not None and index.partition == self._view.view.id)):
                 return index.id
         raise InvalidColumnReference("there is no unique or exclusion constraint matching the ON CONFLICT "
                                      "specification", position=position)
@@ -288,6 +289,9 @@ class ChangeBinder:
         item.plan = scan = plan.Scan(table.id, (*item.plan.columns, plan.ScanColumn(key, plan.ROW_KEY)))
         if self._view is not None:
             item.plan = self._view.restricted(item.plan, scan)
+        if not body["relation"].get("inh") and table.partitioning is not None and (
+                self._view is None or (self._view.view.partition and self._view.view.partition.partitioning)):
+            item.plan = plan.Filter(item.plan, plan.FALSE)   # ONLY: its rows are those of its partitions
         item = FromBinder(self.queries, None).beside(item, others)
         if "whereClause" in body:
             condition = ExpressionBinder(self.queries, item.scope, c.WHERE).condition(body["whereClause"])
@@ -366,7 +370,7 @@ class ChangeBinder:
         if self.queries.asks_system_columns and "onConflictClause" in body:
             change = self.builder.column(BIGINT, "xmax")
             columns = (*columns, plan.ScanColumn(change, plan.ROW_CHANGE))
-            stored.scope.relations[0].system = [("xmax", change)]
+            stored.scope.relations[0].system[1] = "xmax", change
         others = [relation for relation in scope.relations if relation.table != table.id or relation.alias != alias]
         binder = ExpressionBinder(self.queries, Scope([*stored.scope.relations, *others]), c.RETURNING)
         pairs = [pair for target in body["returningList"] for pair in select_item(target, binder)]

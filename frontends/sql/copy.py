@@ -18,6 +18,7 @@ from contextlib import nullcontext
 from contextvars import ContextVar
 from typing import IO, TYPE_CHECKING, Any
 
+from phantomdb.core.catalog.objects import View
 from phantomdb.core.query.errors import (
     DatatypeMismatch, FeatureNotSupported, InvalidParameterValue, QueryError, SyntaxFailure, UndefinedColumn,
 )
@@ -196,12 +197,14 @@ def _load(sql: BaseSqlSession, statement: Statement, table: Table, columns: list
           ) -> Result:
     _, node = part(statement.node)
     detected = _form_of(node.get("options", []))
+    named = sql.names().relation(node["relation"]["relname"], node["relation"].get("schemaname", ""))
     if table.is_flexible and form.kind == "jsonl":
         from phantomdb.core.query.transfer.source import Form
         detected = Form("jsonl")
     if detected is not None:
-        if "whereClause" in node:
-            raise FeatureNotSupported("COPY ... WHERE into a collection, or with a format that is detected")
+        if "whereClause" in node or isinstance(named, View):
+            raise FeatureNotSupported("COPY ... WHERE into a collection, and COPY with a format that is detected with "
+                                      "WHERE or into a partition")
         from phantomdb.core.query.transfer.importing import Import, Importer, Quiet
         from phantomdb.core.query.transfer.names import Name
         schema = sql.session.catalog.schema_by_id(table.schema)
@@ -219,8 +222,12 @@ def _load(sql: BaseSqlSession, statement: Statement, table: Table, columns: list
             batches = binary_files.batches(path, names, _types(table, names), form.encoding)
         else:
             names, batches = batches_of(path, form, wanted, bool(columns))
-        return Result(tag="COPY", row_count=load_batches(sql.session, table, names,
-                                                         _filtered(sql, statement, table, names, batches)))
+        batches = _filtered(sql, statement, table, names, batches)
+        if isinstance(named, View):
+            from phantomdb.frontends.sql.partitions.rows import checked
+            batches = checked(sql.session.catalog, named, table, dict(zip(names, _types(table, names), strict=True)),
+                              batches)
+        return Result(tag="COPY", row_count=load_batches(sql.session, table, names, batches))
 
 
 def _types(table: Table, names: Sequence[str]) -> list[Type]:

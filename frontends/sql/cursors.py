@@ -8,6 +8,7 @@ holds and FETCH may go back to any of them. WITH HOLD keeps them after the trans
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from datetime import UTC, datetime
 from typing import Any, cast
 
 from phantomdb.core._ext.values import document
@@ -38,6 +39,7 @@ class Cursor:
         self.is_binary = False                               # whether a simple query of the protocol gets binary values
         self.names, self.types, self.count = stream.names, stream.types, 0
         self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
+        self.text, self._created = "", datetime.now(UTC)
         self._file, self._portions = TemporaryRows(workspace), list[tuple[int, int]]()
         self._read: tuple[int, list[Row]] = -1, []           # the portion that was read last
         self._at = 0                                         # current row; 0, count + 1: outside
@@ -55,6 +57,11 @@ class Cursor:
         """The rows that move() has named."""
         rows = [self._row(number - 1) for number in numbers]
         return [row[:-1] for row in rows] if self.table else rows
+
+    def listed(self) -> dict[str, object]:
+        """Its row in pg_cursors."""
+        return {"statement": self.text, "is_holdable": self._is_held, "is_binary": self.is_binary,
+                "is_scrollable": self._is_scrollable, "creation_time": self._created}
 
     def outlives(self, is_committed: bool) -> bool:
         """Whether the cursor stays open after the end of a transaction."""
@@ -127,7 +134,7 @@ def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parame
     cursor = sql.stream(query, lambda stream: Cursor(
         stream, session.engine.workspace, is_held=is_held, is_scrollable=not options & _NO_SCROLL, table=table),
         parameters)
-    cursor.is_binary = bool(options & _BINARY)
+    cursor.is_binary, cursor.text = bool(options & _BINARY), query.text
     if session.in_transaction or cursor.outlives(is_committed=True):
         session.cursors[name] = cursor
     return cursor

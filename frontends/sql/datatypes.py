@@ -20,26 +20,28 @@ if TYPE_CHECKING:
 # PostgreSQL's own names, to which its parser maps those of the standard; then names from other databases.
 _BY_NAME: dict[str, Type] = {
     "bool": v.BOOL, "int2": v.SMALLINT, "int4": v.INT, "int8": v.BIGINT, "float4": v.REAL, "float8": v.DOUBLE,
-    "numeric": v.NUMERIC, "text": v.TEXT, "varchar": v.TEXT, "bpchar": Type(Kind.TEXT, is_padded=True),
-    "name": v.varchar(63), "bytea": v.BYTES, "date": v.DATE, "time": v.TIME, "timestamp": v.TIMESTAMP,
-    "timestamptz": v.TIMESTAMPTZ, "interval": v.INTERVAL, "uuid": v.UUID_TYPE, "json": v.JSON, "jsonb": v.JSON,
-    "timetz": v.TIMETZ, "bit": v.BIT, "varbit": v.VARBIT, "inet": v.INET, "cidr": v.CIDR,
+    "numeric": v.NUMERIC, "text": v.TEXT, "varchar": Type(Kind.TEXT, alias="varchar"),
+    "bpchar": Type(Kind.TEXT, is_padded=True),
+    "name": replace(v.NAME, length=63), "char": Type(Kind.TEXT, length=1, alias="char"),
+    "bytea": v.BYTES, "date": v.DATE, "time": v.TIME, "timestamp": v.TIMESTAMP,
+    "timestamptz": v.TIMESTAMPTZ, "interval": v.INTERVAL, "uuid": v.UUID_TYPE, "jsonb": v.JSON,
+    "json": replace(v.JSON, alias="json"), "timetz": v.TIMETZ, "bit": v.BIT, "varbit": v.VARBIT, "inet": v.INET,
+    "cidr": v.CIDR,
     "macaddr": v.MACADDR,
-    "oid": v.BIGINT, "regclass": v.BIGINT, "regtype": v.BIGINT, "regnamespace": v.BIGINT, "money": v.decimal(19, 2),
+    "oid": v.OID, **{form: Type(Kind.TEXT, form=form) for form in v.OBJECT_NAMES}, "money": v.decimal(19, 2),
     "smallserial": v.SMALLINT, "serial2": v.SMALLINT, "serial": v.INT, "serial4": v.INT, "bigserial": v.BIGINT,
     "serial8": v.BIGINT,
     "jsonpath": v.TEXT, "string": v.TEXT, "nvarchar": v.TEXT, "double": v.DOUBLE, "datetime": v.TIMESTAMP,
     "blob": v.BYTES, "binary": v.BYTES, "varbinary": v.BYTES, "tinyint": v.SMALLINT, "mediumint": v.INT,
 }
-# 'item'::regclass is the id of the object with that name. Functions of core do it, not casts.
-NAMED_OBJECTS = {"regclass", "regtype", "regnamespace"}
 _SERIALS = {"smallserial", "serial2", "serial", "serial4", "bigserial", "serial8"}
 _MOMENTS = {"time", "timetz", "timestamp", "timestamptz"}
 _BITS = {"bit", "varbit"}
 _TEXTS = {"text", "varchar", "nvarchar", "bpchar"}
 _KNOWN_TO_POSTGRESQL = frozenset("""
     aclitem box char circle cstring float int4range int8range line lseg macaddr8 numrange path
-    pg_lsn point polygon regproc tsquery tsrange tstzrange daterange tsvector xid xml""".split())
+    pg_lsn point polygon tsquery tsrange tstzrange daterange tsvector xid xml regconfig regdictionary vector halfvec
+    sparsevec""".split())
 
 
 def name_of_type(type_name: Node) -> str:
@@ -50,6 +52,10 @@ def name_of_type(type_name: Node) -> str:
 def type_named(name: str) -> Type | None:
     """The type to which the function of the same name converts: date(x)."""
     return _BY_NAME.get(name) if name not in _SERIALS else None
+
+
+def is_built_in(type_name: Node) -> bool:
+    return name_of_type(type_name) in _BY_NAME
 
 
 def is_serial(type_name: Node) -> bool:
@@ -95,8 +101,6 @@ def _element(type_name: Node, names: Names | None) -> Type:
         return v.char(modifiers[0]) if name == "bpchar" else v.varchar(modifiers[0])
     if name in _BY_NAME:
         return _BY_NAME[name]
-    if name in _KNOWN_TO_POSTGRESQL:
-        raise FeatureNotSupported(f"type {name} is not supported", position=position)
     if names is not None and (enumeration := names.enumeration(names_of(type_name["names"]), position)) is not None:
         return v.enumerated(enumeration)
     if names is not None and (domain := names.domain(names_of(type_name["names"]), position)) is not None:
@@ -106,6 +110,8 @@ def _element(type_name: Node, names: Names | None) -> Type:
         return domain.type
     if names is not None and (composite := names.composite(names_of(type_name["names"]), position)) is not None:
         return v.composed(composite)
+    if name.removeprefix("public.") in _KNOWN_TO_POSTGRESQL:
+        raise FeatureNotSupported(f"type {name} is not supported", position=position)
     here, known = hints.TYPES.get(name), [*_BY_NAME, "integer", "bigint", "smallint", "boolean"]
     hint = f"; PostgreSQL's SQL has {here}" if here else hints.meant(name, known)
     raise UndefinedObject(f'type "{name}" does not exist{hint}', position=position)
@@ -119,14 +125,13 @@ def stored_type(type_name: Node, names: Names) -> Type:
     if inner.composite is not None:
         raise FeatureNotSupported(f"columns and domains of the composite type {inner} are not supported; use a column "
                                   "for each field, or jsonb", position=type_name.get("location"))
+    if inner.form in v.OBJECT_NAMES:                         # a name would be out of date after a RENAME
+        return v.OID if inner is type_ else v.array(v.OID)
     return type_
 
 
 def variable_type(type_name: Node, names: Names) -> tuple[Type, int | None]:
-    """The type of a routine's parameter or variable, and its domain. A regclass there is shown as its name, since
-    EXECUTE puts it into statements."""
-    if name_of_type(type_name) == "regclass" and "arrayBounds" not in type_name:
-        return v.REGCLASS, None
+    """The type of a routine's parameter or variable, and its domain."""
     domain = domain_of(type_name, names)
     return type_of(type_name, names), None if domain is None else domain.id
 

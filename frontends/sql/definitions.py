@@ -15,13 +15,18 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from itertools import filterfalse, islice
 
+from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core.catalog import alteration, constraints
+from phantomdb.core.catalog import constraints
 from phantomdb.core.catalog import definition as d
+from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import drop_relations, tables_of
 from phantomdb.core.catalog.functions import drop_with_rows
 from phantomdb.core.catalog.names import MAX_NAME_BYTES
 from phantomdb.core.catalog.objects import Sequence, Table, View
+from phantomdb.core.catalog.partitions.definition import emptied
+from phantomdb.core.catalog.partitions.tree import partition_of
+from phantomdb.core.catalog.system.extensions import EXTENSIONS
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.query import plan
 from phantomdb.core.query.builder import Builder
@@ -37,6 +42,7 @@ from phantomdb.frontends.sql.collections import CollectionFields
 from phantomdb.frontends.sql.definitions_alterations import (
     bind_alter_sequence, bind_alter_table, bind_rename, find, find_index, sequence_owner,
 )
+from phantomdb.frontends.sql.definitions_comments import bind_comment
 from phantomdb.frontends.sql.definitions_domains import (
     bind_alter_domain, bind_create_domain, drop_domains, find_domain,
 )
@@ -46,14 +52,15 @@ from phantomdb.frontends.sql.definitions_enumerations import (
 from phantomdb.frontends.sql.definitions_indexes import bind_create_index
 from phantomdb.frontends.sql.definitions_materialized import bind_create_materialized, bind_refresh
 from phantomdb.frontends.sql.definitions_moves import bind_reindex, bind_set_schema
-from phantomdb.frontends.sql.definitions_nodes import QualifiedName, column_of, only, options
+from phantomdb.frontends.sql.definitions_nodes import QualifiedName, only, option_text, options
 from phantomdb.frontends.sql.definitions_sequences import sequence_options
 from phantomdb.frontends.sql.definitions_steps import ChangeCatalog, Clear, Definition, Fill, Fire, Restart, Work
 from phantomdb.frontends.sql.definitions_tables import bind_create_as, bind_create_table, bind_select_into, free_name
 from phantomdb.frontends.sql.definitions_views import bind_create_view
 from phantomdb.frontends.sql.names import Names, require_populated
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
-from phantomdb.frontends.sql.parse import Node, Statement, names_of, part, text_of
+from phantomdb.frontends.sql.parse import Node, Statement, names_of, text_of
+from phantomdb.frontends.sql.partitions import statements as partitions
 from phantomdb.frontends.sql.queries import QueryBinder
 from phantomdb.frontends.sql.routines.definitions import (
     KINDS, bind_alter_function, bind_create_function, drop_functions, existing_function,
@@ -63,7 +70,8 @@ from phantomdb.frontends.sql.scope import Variables
 
 _RELATIONS: dict[str, type[Table] | type[View] | type[Sequence]] = {
     "OBJECT_TABLE": Table, "OBJECT_VIEW": View, "OBJECT_SEQUENCE": Sequence, "OBJECT_MATVIEW": Table}
-_BUILT_IN = {"plpgsql", "pgcrypto", "uuid-ossp", "btree_gin", "btree_gist"}
+# The values of options of CREATE DATABASE that say what holds anyway.
+_AS_ALL_DATABASES = {"encoding": ("utf8", "utf-8", "unicode"), "template": ("template0", "template1")}
 # Words between CREATE and what is created.
 _BETWEEN = {"OR", "REPLACE", "GLOBAL", "LOCAL", "TEMP", "TEMPORARY", "UNLOGGED", "UNIQUE", "RECURSIVE"}
 
@@ -80,6 +88,7 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters,
         builder.mismatches = mismatches
         names = Names(rows.catalog, sql.session.name, sql.session.search_path, fields)
         queries = QueryBinder(builder, names, statement.as_of)
+        queries.asks_system_columns = "tableoid" in statement.text.lower()
         queries.configuration, queries.variables = sql.configuration, variables and variables(builder)
         if statement.kind == "CreateTableAsStmt":
             queries.past = sql.names_then(sql.past_catalogs(statement, parameters), fields)
@@ -89,7 +98,7 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters,
         while definition.steps:
             match step := definition.steps.pop(0):           # steps refer to their definition: no cycle may remain
                 case ChangeCatalog():
-                    created = sql.session.define(rows, step.apply).created
+                    created = sql.session.define(rows, partial(_followed, statement, step.apply)).created
                 case Fill():
                     insert = step.insert(rows.catalog, created)
                     require_populated(rows.catalog, tables_of(plan.Query(insert.source, (), ())))
@@ -115,6 +124,15 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters,
             mismatches[error.label] += 1
 
 
+def _followed(statement: Statement, apply: Callable[[Catalog], Change], catalog: Catalog) -> Change:
+    """A step, with what follows from it for partitions and for the texts of views."""
+    change = partitions.in_step(catalog, apply(catalog))
+    if statement.kind in ("RenameStmt", "AlterObjectSchemaStmt"):
+        from phantomdb.frontends.sql.stored_texts import with_new_names
+        return change._replace(catalog=with_new_names(catalog, change.catalog))
+    return change
+
+
 class DefinitionBinder:
     """Binds definitions in the names of `queries`."""
 
@@ -124,7 +142,7 @@ class DefinitionBinder:
     def bind(self, statement: Statement) -> Definition:
         """Raises SyntaxFailure, FeatureNotSupported and the errors of unknown names. The steps raise what is wrong with
         the definition itself."""
-        kind, node = part(statement.node)
+        kind = statement.kind
         word = next(filterfalse(_BETWEEN.__contains__, map(str.upper, islice(statement.words(), 1, None))), "")
         tag = f"{statement.word} {'COLLECTION' if statement.is_collection else word}"
         if kind not in _BINDERS:
@@ -137,7 +155,7 @@ class DefinitionBinder:
             if len(name := text.strip('"').encode()) > MAX_NAME_BYTES:
                 work.notice(f'identifier "{name.decode()}" will be truncated to '
                             f'"{name[:MAX_NAME_BYTES].decode(errors="ignore")}"')
-        _BINDERS[kind](work, node)
+        partitions.bind_for_partition(work, _BINDERS[kind])
         return work.definition
 
 
@@ -154,17 +172,27 @@ def _create_schema(work: Work, node: Node) -> None:
 
 def _create_extension(work: Work, node: Node) -> None:
     """The functions of these extensions are built in."""
-    if node["extname"] not in _BUILT_IN:
+    if node["extname"] not in EXTENSIONS:
         raise FeatureNotSupported(f'extension "{node["extname"]}" is not available', position=None)
     work.notice(f'extension "{node["extname"]}" has no effect here: its functions are built in')
+    _list_extensions(work, {*work.names.database.extensions, node["extname"]} - {"plpgsql"})
+
+
+def _list_extensions(work: Work, names: set[str]) -> None:
+    """Sets those that pg_extension and dumps name."""
+    database = replace(work.names.database, extensions=tuple(sorted(names)))
+    if database != work.names.database:
+        work.add(lambda catalog: Change(catalog.with_object(database)))
 
 
 def _create_database(work: Work, node: Node) -> None:
-    for option in options(node.get("options", ())):
-        if option != "if_not_exists":
-            raise FeatureNotSupported(f"{option.upper()} of CREATE DATABASE is not supported")
-    name = node["dbname"]
-    if "options" in node and work.names.catalog.database(name) is not None:
+    name, chosen = node["dbname"], options(node.get("options", ()))
+    for word, option in chosen.items():
+        if word in ("owner", "lc_collate", "lc_ctype", "locale", "locale_provider", "tablespace", "connection_limit"):
+            work.notice(f"{word.upper()} has no effect here")
+        elif word != "if_not_exists" and option_text(option).lower() not in _AS_ALL_DATABASES.get(word, ()):
+            raise FeatureNotSupported(f"{word.upper()} of CREATE DATABASE is not supported")
+    if "if_not_exists" in chosen and work.names.catalog.database(name) is not None:
         work.notice(f'database "{name}" already exists, skipping')
     else:
         work.add(lambda catalog: d.create_database(catalog, name))
@@ -213,6 +241,7 @@ def _drop(work: Work, node: Node) -> None:
         return
     if kind == "OBJECT_EXTENSION":
         work.notice("DROP EXTENSION has no effect here: the functions of extensions are built in")
+        _list_extensions(work, set(work.names.database.extensions) - set(names_of(node["objects"])))
         return
     if kind == "OBJECT_DOMAIN":
         drop_domains(work, [names_of(item["TypeName"]["names"]) for item in node["objects"]], if_exists, cascade)
@@ -235,6 +264,11 @@ def _drop(work: Work, node: Node) -> None:
     for name in names:
         relation = find(work, name, if_exists, word)
         if relation is None:
+            continue
+        if partition_of(work.names.catalog, relation.id) is not None:
+            if kind != "OBJECT_TABLE":
+                raise WrongObjectType(f'"{name.name}" is not a {word}', table=name.name)
+            partitions.drop_partition(work, relation.id, cascade)
             continue
         is_strict = isinstance(relation, Table) and not relation.is_flexible
         is_materialized = isinstance(relation, Table) and relation.materialized is not None
@@ -272,32 +306,19 @@ def _drop_database(work: Work, node: Node) -> None:
         work.add(partial(d.drop_database, database=database.id))
 
 
-# -------------------------------------------------------------------- COMMENT, TRUNCATE
-
-def _comment(work: Work, node: Node) -> None:
-    """COMMENT ON a table, a collection or a column; NULL removes the comment. Other objects keep none."""
-    only(work, node, "objtype", "object", "comment")
-    work.definition.tag = "COMMENT"
-    if node["objtype"] not in ("OBJECT_TABLE", "OBJECT_COLUMN"):
-        work.notice(f"COMMENT ON {node['objtype'].removeprefix('OBJECT_')} has no effect here")
-        return
-    path = names_of(node["object"]["List"]["items"])
-    column = path.pop() if node["objtype"] == "OBJECT_COLUMN" else None
-    if not path:
-        raise WrongObjectType("a comment is on table.column")
-    name = QualifiedName.joined(path)
-    table = work.names.table(name.name, name.schema)
-    if column is not None:
-        column_of(table, column)
-    work.add(lambda catalog: Change(alteration.set_comment(catalog, table.id, node.get("comment", ""), column)))
-
+# -------------------------------------------------------------------- TRUNCATE
 
 def _truncate(work: Work, node: Node) -> None:
     only(work, node, "relations", "restart_seqs", "behavior")
     work.definition.tag = "TRUNCATE TABLE"
     names = [QualifiedName.of(item["RangeVar"]) for item in node["relations"]]
-    named = [work.names.table(name.name, name.schema, name.position) for name in names]
-    tables = {table.id: table for table in named}
+    tables: dict[int, Table] = {}
+    for name in names:
+        number = work.names.relation(name.name, name.schema, name.position).id
+        if partition_of(work.names.catalog, number) is not None:
+            work.add(partial(emptied, number=number))
+        else:
+            tables[number] = work.names.table(name.name, name.schema, name.position)
     waiting, catalog = list(tables.values()), work.names.catalog
     while waiting:
         table = waiting.pop(0)
@@ -332,7 +353,7 @@ _BINDERS: Mapping[str, Callable[[Work, Node], None]] = {
     "IndexStmt": bind_create_index, "ViewStmt": bind_create_view, "CreateSeqStmt": _create_sequence,
     "CreateSchemaStmt": _create_schema, "CreatedbStmt": _create_database, "CreateExtensionStmt": _create_extension,
     "AlterTableStmt": bind_alter_table, "RenameStmt": bind_rename, "AlterSeqStmt": bind_alter_sequence,
-    "DropStmt": _drop, "DropdbStmt": _drop_database, "CommentStmt": _comment, "TruncateStmt": _truncate,
+    "DropStmt": _drop, "DropdbStmt": _drop_database, "CommentStmt": bind_comment, "TruncateStmt": _truncate,
     "CreateFunctionStmt": bind_create_function,
     "AlterFunctionStmt": bind_alter_function, "CreateTrigStmt": bind_create_trigger,
     "CreateDomainStmt": bind_create_domain, "AlterDomainStmt": bind_alter_domain,

@@ -35,6 +35,7 @@ from phantomdb.frontends.sql.definitions_tables import read_validator
 from phantomdb.frontends.sql.definitions_types import change_type
 from phantomdb.frontends.sql.names import Relation
 from phantomdb.frontends.sql.parse import Node, names_of
+from phantomdb.frontends.sql.partitions.statements import bind_partition_command
 from phantomdb.frontends.sql.routines.definitions import KINDS, move_function
 
 _DROP, _TYPE, _ADD_COLUMN, _COLUMN, _KEY, _CONSTRAINT, _OTHER = range(7)
@@ -52,6 +53,9 @@ def bind_alter_table(work: Work, node: Node) -> None:
             work.notice(f"{_words(command)} has no effect here")
         else:
             commands.append(command)
+    if commands and "PartitionCmd" in commands[0].get("def", ()):
+        bind_partition_command(work, node, commands[0])
+        return
     if node["objtype"] == "OBJECT_INDEX":
         _alter_index(work, name, if_exists, commands)
         return
@@ -120,8 +124,9 @@ def _add_constraint(work: Work, table: int, node: Node) -> _Ranked:
     def apply(catalog: Catalog) -> Change:
         bound = bind_constraint(work, work.names_in(catalog), node, x.Columns.of(catalog.table(table)))
         change = constraints.add_constraint(catalog, table, bound)
-        return change._replace(work=tuple([item for item in change.work if not isinstance(item, _VALIDATIONS)])) \
-            if is_for_new_rows else change
+        if is_for_new_rows and change.work and isinstance(test := change.work[0], _VALIDATIONS):
+            return Change(constraints.set_validity(change.catalog, table, test.name, False))
+        return change
 
     return _KEY if node["contype"] in ("CONSTR_PRIMARY", "CONSTR_UNIQUE") else _CONSTRAINT, apply
 
@@ -190,10 +195,28 @@ def _validate(_work: Work, table: int, command: Node) -> list[_Ranked]:
         if name not in constraint_names(of):
             raise UndefinedObject(f'constraint "{name}" of relation "{of.name}" does not exist', table=of.name,
                                   constraint=name)
+        catalog = constraints.set_validity(catalog, table, name, True)
         if any(check.name == name for check in of.checks):
             return Change(catalog, (ValidateCheck(table, name),))
         is_foreign = any(key.name == name for key in of.foreign_keys)
         return Change(catalog, (ValidateForeignKey(table, name),) if is_foreign else ())
+
+    return [(_OTHER, apply)]
+
+
+def _alter_constraint(_work: Work, table: int, command: Node) -> list[_Ranked]:
+    """ALTER CONSTRAINT: when a foreign key is checked."""
+    node = command["def"]["Constraint"]
+    is_deferred = node.get("initdeferred", False)
+
+    def apply(catalog: Catalog) -> Change:
+        of = catalog.table(table)
+        if all(key.name != node["conname"] for key in of.foreign_keys):
+            kind = WrongObjectType if node["conname"] in constraint_names(of) else UndefinedObject
+            raise kind(f'relation "{of.name}" has no foreign key "{node["conname"]}"', table=of.name)
+        return Change(catalog.with_object(replace(of, foreign_keys=tuple([
+            replace(key, is_deferrable=is_deferred or "deferrable" in node, is_deferred=is_deferred)
+            if key.name == node["conname"] else key for key in of.foreign_keys]))))
 
     return [(_OTHER, apply)]
 
@@ -237,6 +260,7 @@ _ACTIONS: Mapping[str, Callable[[Work, int, Node], list[_Ranked]]] = {
         (_TYPE, lambda catalog: change_type(work, catalog, table, command["name"], command["def"]["ColumnDef"]))],
     **dict.fromkeys(("AT_EnableTrig", "AT_EnableAlwaysTrig", "AT_EnableTrigAll", "AT_EnableTrigUser", "AT_DisableTrig",
                      "AT_DisableTrigAll", "AT_DisableTrigUser"), _enable_triggers),
+    "AT_AlterConstraint": _alter_constraint,
     "AT_ValidateConstraint": _validate, "AT_SetRelOptions": _options, "AT_ResetRelOptions": _options}
 
 
@@ -354,11 +378,9 @@ def bind_alter_sequence(work: Work, node: Node) -> None:
     if sequence is not None and not isinstance(sequence, Sequence):
         raise _wrong_type(name, "sequence")
     chosen = sequence_options(node["options"], of_sequence=True)
-    if chosen.type is not None:
-        raise FeatureNotSupported("changing the type of a sequence is not supported")
     if sequence is None:
         return
-    if chosen.values or chosen.owner is not None:
+    if chosen.values or chosen.type or chosen.owner is not None:
         work.add(lambda catalog: _alter_sequence(work, catalog, sequence.id, chosen))
     if chosen.is_restarted:
         work.definition.steps.append(Restart(sequence.id, chosen.restart))

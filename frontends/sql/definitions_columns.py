@@ -130,10 +130,13 @@ def bind_constraint(work: Work, names: Names, node: Node, columns: x.Columns, ow
 
 def bind_key(work: Work, node: Node) -> KeyDefinition:
     """PRIMARY KEY or UNIQUE; its columns, unless an index has them."""
-    only(work, node, "contype", "conname", "keys", "nulls_not_distinct", "options", *_TIMED)
+    only(work, node, "contype", "conname", "keys", "nulls_not_distinct", "options", "including", *_TIMED)
     pass_over(work, options(node.get("options", ())).values())
+    if "including" in node and node["contype"] == "CONSTR_PRIMARY":
+        work.notice("INCLUDE has no effect here: rows are stored by their primary key")
     return KeyDefinition(tuple(names_of(node.get("keys", []))), node.get("conname", ""),
-                         node["contype"] == "CONSTR_PRIMARY", *_timing(node), "nulls_not_distinct" not in node)
+                         node["contype"] == "CONSTR_PRIMARY", *_timing(node), "nulls_not_distinct" not in node,
+                         tuple(names_of(node.get("including", []))))
 
 
 def _timing(node: Node) -> tuple[bool, bool]:

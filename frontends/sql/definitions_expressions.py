@@ -108,7 +108,13 @@ def constant(expression: StoredExpression) -> tuple[Value, bool]:
     """(value of a default, True), or (None, False) if each row gets its own. Raises the errors of its evaluation."""
     if volatility(expression.bound) is Volatility.VOLATILE:
         return None, False
-    return compile_expression(expression.bound, {}, EvaluationContext())(()), True
+    return evaluated(expression), True
+
+
+def evaluated(expression: StoredExpression) -> Value:
+    """The value of an expression without columns."""
+    value: Value = compile_expression(expression.bound, {}, EvaluationContext())(())
+    return value
 
 
 def volatility(expression: plan.Expression) -> Volatility:

@@ -19,6 +19,7 @@ has an entry for each element. In whole documents and texts these methods find p
 such an index exists only by name, with WHERE false. """
 from __future__ import annotations
 
+from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.constraints import IndexDefinition, columns_named, create_index
@@ -26,7 +27,9 @@ from phantomdb.core.catalog.definition import FLEXIBLE_FIELDS
 from phantomdb.core.catalog.objects import IndexColumn, StoredExpression, Table
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.query import plan
-from phantomdb.core.query.errors import QueryError, UndefinedColumn, UndefinedObject, WrongObjectType
+from phantomdb.core.query.errors import (
+    FeatureNotSupported, QueryError, UndefinedColumn, UndefinedObject, WrongObjectType,
+)
 from phantomdb.core.query.values.intervals import read_interval
 from phantomdb.core.query.values.ordering import interval_key
 from phantomdb.core.values import Kind, Type
@@ -48,6 +51,8 @@ def bind_create_index(work: Work, node: Node) -> None:
          "whereClause", "unique", "concurrent", "if_not_exists", "nulls_not_distinct")
     name, target, method = node.get("idxname", ""), QualifiedName.of(node["relation"]), node["accessMethod"]
     table = work.names.table(target.name, target.schema, target.position)
+    if method in ("hnsw", "ivfflat"):
+        raise FeatureNotSupported(f'access method "{method}": vectors are not supported')
     if method not in _METHODS:
         raise UndefinedObject(f'access method "{method}" does not exist')
     is_unique = "unique" in node
@@ -76,10 +81,15 @@ def bind_create_index(work: Work, node: Node) -> None:
             work.notice(f"there is no access method {method} here: the index " + (
                 "has no entries; index the fields or expressions that queries search for"
                 if predicate is not None and predicate.bound == plan.FALSE else "is an ordered one"))
+        # a dump could not create the extension that such a class needs
+        is_searched = any("trgm" in part.operator_class for part in parts)
+        if is_searched:
+            parts = tuple([replace(part, operator_class="") for part in parts])
         return create_index(catalog, of.id, IndexDefinition(
             parts, name or _generated_name(catalog, of, parts), is_unique, "nulls_not_distinct" not in node, predicate,
             has_entries if is_multi_key is None else is_multi_key, ttl_s,
-            tuple(column.id for column in columns_named(of, included, "index")) if included else ()))
+            tuple(column.id for column in columns_named(of, included, "index")) if included else (),
+            "btree" if is_searched else method))
 
     work.add(apply)
 
@@ -121,21 +131,22 @@ def _generated_name(catalog: Catalog, table: Table, parts: tuple[IndexColumn, ..
 def _bind_part(work: Work, table: Table, columns: x.Columns, node: Node, is_first: bool) -> IndexColumn:
     only(work, node, "name", "expr", "collation", "opclass", "opclassopts", "ordering", "nulls_ordering")
     check_collation(node.get("collation", []))
-    for operator_class in names_of(node.get("opclass", []))[-1:]:
-        if not operator_class.endswith("_ops"):              # all of PostgreSQL's, and of its extensions, do
-            raise UndefinedObject(f'operator class "{operator_class}" does not exist')
+    operator_class = "".join(names_of(node.get("opclass", []))[-1:])
+    if operator_class and not operator_class.endswith("_ops"):  # all of PostgreSQL's, and of its extensions, do
+        raise UndefinedObject(f'operator class "{operator_class}" does not exist')
     is_descending = node["ordering"] == "SORTBY_DESC"
     nulls_first = node["nulls_ordering"] == "SORTBY_NULLS_FIRST" or (
         is_descending and node["nulls_ordering"] == "SORTBY_NULLS_DEFAULT")
+    part = IndexColumn(is_descending=is_descending, nulls_first=nulls_first, operator_class=operator_class)
     expression = node.get("expr", {})
     path = [node["name"]] if "name" in node else names_of(expression.get("ColumnRef", {}).get("fields", []))
     if "name" in node or (len(path) > 1 and (table.is_flexible or table.column(path[0]) is not None)):
         column, rest = _field(table, path, location_of(expression))
-        return IndexColumn(column, path=rest, is_descending=is_descending, nulls_first=nulls_first)
+        return replace(part, column=column, path=rest)
     stored = x.indexed(work.queries, Written.enclosed(work.statement, expression, is_first), columns)
     if isinstance(stored.bound, plan.Column):
-        return IndexColumn(stored.bound.id, is_descending=is_descending, nulls_first=nulls_first)
-    return IndexColumn(expression=stored, is_descending=is_descending, nulls_first=nulls_first)
+        return replace(part, column=stored.bound.id)
+    return replace(part, expression=stored)
 
 
 def _field(table: Table, path: list[str], position: int | None) -> tuple[int, tuple[str, ...]]:

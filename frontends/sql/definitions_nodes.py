@@ -25,7 +25,7 @@ _DEFAULTS = {
     "onCommit": "ONCOMMIT_NOOP", "withCheckOption": "NO_CHECK_OPTION", "accessMethod": "btree"}
 _IN_SQL = {
     "accessMethod": "USING", "authrole": "AUTHORIZATION", "compression": "COMPRESSION",
-    "fk_del_set_cols": "SET NULL or SET DEFAULT of some of the columns", "including": "INCLUDE of a constraint",
+    "fk_del_set_cols": "SET NULL or SET DEFAULT of some of the columns",
     "indexname": "USING INDEX", "indexspace": "USING INDEX TABLESPACE", "inhRelations": "INHERITS",
     "is_no_inherit": "NO INHERIT", "isconstraint": "CREATE CONSTRAINT TRIGGER", "ofTypename": "OF",
     "options": "WITH (...)", "partbound": "PARTITION OF", "partspec": "PARTITION BY", "schemaElts": "an object inside",

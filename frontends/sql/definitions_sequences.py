@@ -59,6 +59,8 @@ def sequence_options(items: Iterable[Node], *, of_sequence: bool = False, schema
 
 def altered(catalog: Catalog, sequence: int, chosen: SequenceOptions) -> Catalog:
     """Changes the named options of a sequence."""
+    if chosen.type is not None:
+        catalog = d.with_sequence_type(catalog, sequence, chosen.type)
     if not chosen.values:
         return catalog
     old = catalog.sequence(sequence)

@@ -13,16 +13,18 @@ from phantomdb.core._ext.dataclass import dataclass, field, replace
 from phantomdb.core.catalog import definition as d
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.constraints import (
-    CheckDefinition, ConstraintDefinition, IndexDefinition, KeyDefinition, create_index, set_index_state,
+    CheckDefinition, ConstraintDefinition, IndexDefinition, KeyDefinition, add_constraint, create_index,
+    set_index_state,
 )
 from phantomdb.core.catalog.objects import (
     TEMPORARY_SCHEMA, Column, IndexState, Schema, StoredExpression, Table,
 )
+from phantomdb.core.catalog.partitions.shown import as_table
 from phantomdb.core.catalog.work import Change, EndAtCommit
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import (
-    FeatureNotSupported, InvalidColumnReference, InvalidDefinition, InvalidParameterValue,
+    FeatureNotSupported, InvalidColumnReference, InvalidDefinition, InvalidParameterValue, WrongObjectType,
 )
 from phantomdb.core.query.planning.rewrite import transform
 from phantomdb.core.query.values import coercion
@@ -37,6 +39,7 @@ from phantomdb.frontends.sql.definitions_spreading import spread, take_clause
 from phantomdb.frontends.sql.definitions_steps import Fill, Work
 from phantomdb.frontends.sql.names import Names
 from phantomdb.frontends.sql.parse import Node, kind_of, location_of, names_of, part
+from phantomdb.frontends.sql.partitions import statements as partitions
 
 # The options of INCLUDING, in the order of the parser's bits. COMPRESSION, STATISTICS and STORAGE have nothing to copy.
 _LIKE_OPTIONS = ("COMMENTS", "COMPRESSION", "CONSTRAINTS", "DEFAULTS", "GENERATED", "IDENTITY", "INDEXES")
@@ -53,8 +56,9 @@ class _TableParts:
 
 def bind_create_table(work: Work, node: Node) -> None:
     """CreateStmt."""
-    node, hashed = take_clause(node)
-    only(work, node, "relation", "tableElts", "if_not_exists", "options", "oncommit")
+    node, hashed = (node, []) if "partbound" in node else take_clause(node)
+    only(work, node, "relation", "tableElts", "if_not_exists", "options", "oncommit", "partspec",
+         *["inhRelations", "partbound"] * ("partbound" in node))
     settings = options(node.get("options", ())).values()
     if (target := free_name(work, node["relation"], node)) is None:
         return
@@ -65,8 +69,15 @@ def bind_create_table(work: Work, node: Node) -> None:
         return
     pass_over(work, settings)
     elements = [part(item) for item in node.get("tableElts", ())]
-    work.add(_ending(schema, node["oncommit"],
-                     spread(lambda catalog: _create(work, catalog, schema, name, elements), hashed)))
+    if "partbound" in node:
+        partitions.bind_create_partition(work, node, schema, name)
+        return
+
+    def create(catalog: Catalog) -> Change:
+        change = _create(work, catalog, schema, name, elements)
+        return partitions.partitioned(work, node["partspec"], change) if "partspec" in node else change
+
+    work.add(_ending(schema, node["oncommit"], spread(create, hashed)))
 
 
 def read_validator(option: Node) -> str:
@@ -151,10 +162,21 @@ def _create(work: Work, catalog: Catalog, schema: int, name: str, elements: list
     return with_sequences(work.names, change.created, Change(catalog, change.work, change.created))
 
 
+def with_constraints(work: Work, catalog: Catalog, table: int, elements: list[tuple[str, Node]]) -> Catalog:
+    """Adds the constraints among the elements of a CREATE TABLE to a table without rows."""
+    for kind, element in elements:
+        for node in own_constraints(element) if kind == "ColumnDef" else [element]:
+            bound = bind_constraint(work, work.names_in(catalog), node, x.Columns.of(catalog.table(table)))
+            catalog = add_constraint(catalog, table, bound).catalog
+    return catalog
+
+
 def _source(names: Names, element: Node) -> Table:
     """The table that LIKE names."""
     name = QualifiedName.of(element["relation"])
-    table = names.table(name.name, name.schema, name.position)
+    table = as_table(names.catalog, names.relation(name.name, name.schema, name.position))
+    if not isinstance(table, Table):
+        raise WrongObjectType(f'"{name.name}" is not a table', position=name.position, table=name.name)
     if table.is_flexible:
         raise FeatureNotSupported("LIKE of a collection is not supported", position=name.position)
     return table
@@ -199,7 +221,7 @@ def _copy(catalog: Catalog, source: Table, bits: int, definition: _TableParts) -
         definition.indexes.append(IndexDefinition(
             parts, "", index.is_unique, index.nulls_distinct,
             None if index.predicate is None else _renumbered(index.predicate, numbers), index.is_multi_key,
-            index.ttl_s))
+            index.ttl_s, tuple([numbers[number] for number in index.included]), index.method))
 
 
 def _copied_column(catalog: Catalog, column: Column, options: set[str], numbers: dict[int, int]) -> d.ColumnDefinition:

@@ -128,5 +128,6 @@ def _bound_again(names: Names, catalog: Catalog, view: View) -> d.ViewDefinition
     """The names in its text are looked up in its own schema first."""
     own, statement = catalog.schema_by_id(view.schema).name, Statement(view.text)
     queries = QueryBinder(Builder(), Names(catalog, names.database.name, [own, *names.search_path]), statement.as_of)
+    queries.asks_system_columns = "tableoid" in view.text.lower()
     return replace(view_definition(queries, view.name, list(view.column_names), statement.node, view.text),
                    check_option=view.check_option)

@@ -18,9 +18,10 @@ from phantomdb.core.query.planning.facts import VOLATILE, facts
 from phantomdb.core.query.planning.rewrite import transform
 from phantomdb.core.query.values.coercion import common_type, without_parameters
 from phantomdb.core.query.values.numbers import read_numeric
-from phantomdb.core.values import ANY, BIGINT, BIT, BOOL, INT, JSON, REAL, TEXT, Kind, array
+from phantomdb.core.values import ANY, BIT, BOOL, INT, JSON, REAL, TEXT, Kind, array
+from phantomdb.frontends.sql import catalog_types
 from phantomdb.frontends.sql.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.datatypes import NAMED_OBJECTS, domain_of, modifiers_of, name_of_type, type_of
+from phantomdb.frontends.sql.datatypes import domain_of, modifiers_of, name_of_type, type_of
 from phantomdb.frontends.sql.intervals import with_fields
 from phantomdb.frontends.sql.parse import Node, kind_of, location_of, names_of, part, text_of
 from phantomdb.frontends.sql.rows import RowBinder, parts_of, subquery_of
@@ -134,7 +135,8 @@ class ExpressionBinder(BaseExpressionBinder):
         other = self.bind(right)
         if operator in COMPARISONS and (left.type.composite or other.type.composite):
             return self.rows.compared_whole(operator, left, other, position)
-        return self.builder.call(operator, [left, other], position)
+        value = self.builder.call(operator, [left, other], position)
+        return catalog_types.of_call(self.builder, operator, [left], value) if left.type.alias == "json" else value
 
     def _any(self, body: Node) -> plan.Expression:
         """a = ANY (array); with a subquery it is a SubLink."""
@@ -255,8 +257,6 @@ class ExpressionBinder(BaseExpressionBinder):
         type_name, argument = body["typeName"], body["arg"]
         position = location_of(argument) if "A_Const" in argument else location_of(body)
         name = name_of_type(type_name)
-        if name in NAMED_OBJECTS and "arrayBounds" not in type_name:
-            return self.builder.call(name, [self.bind(argument)], position)
         if name == "interval" and "typmods" in type_name and "arrayBounds" not in type_name:
             return with_fields(self, argument, modifiers_of(type_name), position)
         target = type_of(type_name, self.queries.names)
@@ -269,10 +269,7 @@ class ExpressionBinder(BaseExpressionBinder):
             value = self._items(argument["A_ArrayExpr"], has_type=True)
         if target.composite is not None and "RowExpr" in argument:
             return self.rows.as_type(value, target, position)
-        if target.kind is Kind.TEXT and isinstance(value, plan.Call) and value.type == BIGINT and (
-                function := value.name.removeprefix("to_")) in NAMED_OBJECTS:
-            value = self.builder.call(function, [value], position)       # 'item'::regclass::text gives the name
-        value = self.builder.cast(value, target, position=position)
+        value = catalog_types.converted(self.builder, value, target, position)
         if (domain := domain_of(type_name, self.queries.names)) is not None:
             return self._as_domain(value, domain)
         return value
@@ -376,11 +373,14 @@ class ExpressionBinder(BaseExpressionBinder):
         if value.type.kind is Kind.ANY:
             value = self.builder.cast(value, JSON)
         if body.get("is_slice"):                             # a missing bound is that of the array
-            bounds = [self.builder.cast(self.bind(body[name]), INT) for name in ("lidx", "uidx") if name in body]
+            bounds = [catalog_types.position_in(self.builder, value.type, self.builder.cast(self.bind(body[name]), INT))
+                      for name in ("lidx", "uidx") if name in body]
             name = "slice" if len(bounds) == 2 else "slice from" if "lidx" in body else "slice to"
             return self.builder.call(name, [value, *bounds]) if bounds else value
-        name = "->" if value.type.kind is Kind.JSON else "subscript"
-        return self.builder.call(name, [value, self.bind(body["uidx"])])
+        index = catalog_types.position_in(self.builder, value.type, self.bind(body["uidx"]))
+        if value.type.alias == "name":
+            return self.builder.call("substr", [value, index, self.builder.literal(1)])
+        return self.builder.call("->" if value.type.kind is Kind.JSON else "subscript", [value, index])
 
     # ---------------------------------------------------------------- subqueries
 

@@ -14,9 +14,9 @@ from phantomdb.core.query.errors import (
 from phantomdb.core.query.functions.registry import FunctionKind
 from phantomdb.core.query.planning.facts import ROUTINE, facts
 from phantomdb.core.query.planning.rewrite import outputs, renumbered, transform
-from phantomdb.core.values import BIGINT, BYTES, DOUBLE, Kind
+from phantomdb.core.values import BIGINT, BYTES, DOUBLE, OID, Kind
 from phantomdb.frontends.sql import clauses as c
-from phantomdb.frontends.sql import collections, record_sets
+from phantomdb.frontends.sql import catalog_types, collections, record_sets
 from phantomdb.frontends.sql.binders import BaseQueryBinder, CommonTable
 from phantomdb.frontends.sql.expressions import ExpressionBinder
 from phantomdb.frontends.sql.output_names import output_name
@@ -191,9 +191,18 @@ class FromBinder:
                     item.plan, moment = _as_of(item.plan, moment), None
             else:
                 item, moment = self.stored(relation_or_view, alias or name, moment), None
+            self._of_partitions(item, relation_or_view, is_only=not body.get("inh"))
         if moment is not None:
             raise FeatureNotSupported("AS OF SYSTEM TIME is only for tables and views", position=position)
         return self._rename(item, body.get("alias"))
+
+    def _of_partitions(self, item: FromItem, relation: Table | View, *, is_only: bool) -> None:
+        """A partition has the column tableoid, and ONLY a partitioned table has no rows."""
+        shown, divided = item.scope.relations[0], relation.partition if isinstance(relation, View) else relation
+        if isinstance(relation, View) and divided is not None and self.queries.asks_system_columns:
+            shown.system = [self._table_oid(relation, [column for _, column in shown.columns])]
+        if is_only and divided is not None and divided.partitioning is not None:
+            item.plan = plan.Filter(item.plan, plan.FALSE)
 
     def _common(self, table: CommonTable, alias: str) -> FromItem:
         """A query of WITH by its name, or the rows of a step that runs before the statement."""
@@ -212,13 +221,17 @@ class FromBinder:
         if self.queries.asks_system_columns:
             key = self.builder.column(BYTES, "ctid")
             scanned = (*scanned, plan.ScanColumn(key, plan.ROW_KEY))
-            relation.system = [("ctid", key), ("xmax", plan.Literal(BIGINT, 0))]
+            relation.system = [("ctid", key), ("xmax", plan.Literal(BIGINT, 0)), self._table_oid(table, columns)]
         if table.is_flexible:
             fields, (key, document) = self.queries.names.fields, columns
             relation.columns = collections.columns(fields, self.builder, table, key, document)
             relation.document, relation.field = document, partial(
                 collections.field, fields, self.builder, table, document)
         return FromItem(plan.Scan(table.id, scanned, as_of), Scope([relation], self.outer))
+
+    def _table_oid(self, relation: Table | View, columns: Sequence[plan.Expression]) -> tuple[str, plan.Expression]:
+        from phantomdb.frontends.sql.partitions.rows import table_oid
+        return "tableoid", table_oid(self.queries.names.catalog, relation.id, columns)
 
     def _schema(self, relation: Table | View, alias: str) -> str:
         """The schema that may qualify the name; an alias takes none."""
@@ -244,7 +257,8 @@ class FromBinder:
         columns = [(column, self.builder.column(type_, column)) for column, type_ in table.columns]
         node = plan.VirtualTable(table.name, tuple(plan.ScanColumn(column, index)
                                                    for index, (_, column) in enumerate(columns)))
-        return FromItem(node, Scope([Relation(name, list(columns), schema)], self.outer))
+        relation = Relation(name, list(columns), schema, system=[("tableoid", plan.Literal(OID, table.oid))])
+        return FromItem(node, Scope([relation], self.outer))
 
     def _sample(self, body: Node, before: Scope) -> FromItem:
         """TABLESAMPLE: each row has the same chance, whatever the method."""
@@ -266,7 +280,7 @@ class FromBinder:
         arguments: list[Node] = call["FuncCall"].get("args", []) if is_call else []
         alias = body.get("alias", {}).get("aliasname", "") or name
         if name in record_sets.POPULATING and len(arguments) == 2:
-            tree, named = record_sets.populated(self.builder, self.queries.names, name, arguments[0],
+            tree, named = record_sets.populated(self.builder, name, binder.bind(arguments[0]),
                                                 binder.bind(arguments[1]), location_of(body))
             return self._rename(FromItem(tree, Scope([Relation(alias, named)], self.outer)), body.get("alias"))
         if definitions or "coldeflist" in body:
@@ -300,6 +314,8 @@ class FromBinder:
         else:
             raise FeatureNotSupported(f"{name} in FROM", position=location_of(call))
         named = [*zip(shown, columns, strict=True)]
+        if name == "generate_subscripts" and catalog_types.counts_from_zero(tree.arguments[0].type):
+            named = [(shown[0], catalog_types.of_call(self.builder, name, [*tree.arguments], columns[0]))]
         is_value = len(named) == 1 and ordinality is None
         if len(columns) == 1 and (composite := columns[0].type.composite) is not None:       # unnest() of rows
             named, is_value = [*zip(composite.names, self.builder.parts(columns[0]).fields, strict=True)], False

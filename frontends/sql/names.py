@@ -122,5 +122,8 @@ def require_populated(catalog: Catalog, relations: Iterable[int]) -> None:
 
 
 def table_of(names: Names, relation: Node) -> Table:
-    """The table that a RangeVar names. UndefinedTable, WrongObjectType."""
-    return names.table(relation["relname"], relation.get("schemaname", ""), relation.get("location"))
+    """The table that a RangeVar names; for a partition, the one that holds its rows. UndefinedTable,
+    WrongObjectType."""
+    name = relation["relname"], relation.get("schemaname", ""), relation.get("location")
+    item = names.relation(*name)
+    return names.catalog.table(item.partition.root) if isinstance(item, View) and item.partition else names.table(*name)

@@ -35,7 +35,7 @@ Node = dict[str, Any]
 
 _WORD = re.compile(r"[A-Za-z_]+")
 _PARAMETER_LIST = re.compile(rb"IN\s*\((\s*\$\d+(?:\s*,\s*\$\d+)+)\s*\)", re.IGNORECASE)
-_SYSTEM_COLUMNS = re.compile(r"\b(ctid|xmax)\b", re.IGNORECASE)
+_SYSTEM_COLUMNS = re.compile(r"\b(ctid|xmax|tableoid)\b", re.IGNORECASE)
 MAX_TEXT_CHARACTERS = 64 << 20
 # libpg_query writes its tree recursively and never looks at the stack. A level of the tree takes at least two
 # characters ("+1") and about a hundred bytes of stack; a short text fits into the stack of any thread.
@@ -174,7 +174,7 @@ class Statement:
 
     @cached_property
     def asks_system_columns(self) -> bool:
-        """Whether it may name ctid or xmax."""
+        """Whether it may name ctid, xmax or tableoid."""
         return _SYSTEM_COLUMNS.search(self.text) is not None
 
     @cached_property

@@ -4,7 +4,7 @@ from __future__ import annotations
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported
 from phantomdb.core.query.functions.registry import FunctionKind, resolve
-from phantomdb.core.values import array
+from phantomdb.core.values import array, record
 from phantomdb.frontends.sql import clauses as c
 from phantomdb.frontends.sql.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.parse import Node, kind_of, names_of
@@ -15,8 +15,11 @@ def bind_set_call(binder: BaseExpressionBinder, name: str, arguments: list[plan.
                   ) -> plan.Expression:
     """SELECT unnest(a): a lateral join with the function. GROUP BY unnest(a) means the same call."""
     call = binder.builder.call(name, arguments, position)
-    function = plan.TableFunction(name, call.arguments, (binder.builder.column(call.type, name),))
-    return joined_call(binder, function, position).columns[0]
+    fields = resolve(name, [argument.type for argument in call.arguments]).overload.columns or ((name, call.type),)
+    function = plan.TableFunction(name, call.arguments, tuple([binder.builder.column(type_, field)
+                                                               for field, type_ in fields]))
+    columns = joined_call(binder, function, position).columns
+    return columns[0] if len(columns) == 1 else binder.builder.row(record(*zip(*fields, strict=True)), columns)
 
 
 def joined_call(binder: BaseExpressionBinder, function: plan.TableFunction, position: int | None) -> plan.TableFunction:

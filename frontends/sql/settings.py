@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Container, Iterator, Sequence
 from contextlib import contextmanager
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -31,7 +31,9 @@ from phantomdb.frontends.sql.parse import Node, location_of, part
 if TYPE_CHECKING:
     from random import Random
 
+    from phantomdb.core.catalog.objects import CatalogObject
     from phantomdb.core.query.session import Session
+    from phantomdb.frontends.sql.base_session import PreparedStatement
 
 Check = Callable[[str], str]
 Effect = Callable[["Session", str], None]
@@ -133,6 +135,12 @@ def _encoding(text: str) -> str:
     return encoding_name(text)
 
 
+def _no_oids(text: str) -> str:
+    if is_true(text, "default_with_oids"):
+        raise FeatureNotSupported("tables declared WITH OIDS are not supported")
+    return "off"
+
+
 def _date_style(text: str) -> str:
     words = {word.strip().lower() for word in text.split(",")}
     if not words <= {"iso", "mdy", "us", "noneuro", "noneuropean"}:
@@ -219,6 +227,7 @@ SETTINGS: dict[str, Setting] = {
     "default_transaction_deferrable": _switch("default_transaction_deferrable", "off", "no effect"),
     "default_transaction_isolation": Setting("serializable", _level, "isolation of transactions", _default_isolation),
     "default_transaction_read_only": _switch("default_transaction_read_only", "off", "whether transactions only read"),
+    "default_with_oids": Setting("off", _no_oids, "rows have no oids"),
     "extra_float_digits": Setting("1", partial(_whole, "extra_float_digits", -15, 3), "no effect: floats are exact"),
     "idle_in_transaction_session_timeout": Setting("0", _time_shown, "no effect"),
     "in_hot_standby": _fixed("off", "a node that takes a session takes its writes, too"),
@@ -230,6 +239,7 @@ SETTINGS: dict[str, Setting] = {
     "lock_timeout": Setting("0", _time_shown, "time FOR UPDATE and LOCK TABLE wait, in ms; 0 is ten seconds",
                             _lock_timeout),
     "max_identifier_length": _fixed("63", "bytes of a name"),
+    "max_index_keys": _fixed("32", "columns of an index"),
     "max_prepared_transactions": _fixed("0", "there is no PREPARE TRANSACTION"),
     "phantomdb.executor": Setting("auto", partial(_one_of, "phantomdb.executor", ("auto", "row", "vector")),
                                   "which executor runs queries; row refuses those that it cannot run",
@@ -243,6 +253,7 @@ SETTINGS: dict[str, Setting] = {
     "session_authorization": Setting("phantomdb", _no_role, "user"),
     "standard_conforming_strings": _only("standard_conforming_strings", "on", "backslashes are ordinary characters"),
     "statement_timeout": Setting("0", _time_shown, "time a query may take, in ms; 0 is no limit", _statement_timeout),
+    "synchronize_seqscans": _switch("synchronize_seqscans", "on", "no effect: each scan begins at the first row"),
     "synchronous_commit": _switch("synchronous_commit", "on", "no effect: durability is an option of the database"),
     "timezone": Setting("UTC", _zone, "zone of moments without one", _time_zone),
     "transaction_deferrable": _switch("transaction_deferrable", "off", "no effect"),
@@ -358,6 +369,7 @@ class SessionConfiguration:
         self._session = session
         self.text = ""
         self.chance: Random | None = None
+        self.prepared: dict[str, PreparedStatement] = {}
         self.defaults: dict[str, str] = {}                   # what a client has set when it connected
         self.converts_text = False                           # whether its protocol heeds client_encoding
 
@@ -376,6 +388,20 @@ class SessionConfiguration:
     def change(self, name: str, value: str, is_local: bool) -> str:
         set_value(self._session, name, value, is_local=is_local)
         return self.show(name) or value
+
+    def listed(self, table: str) -> list[dict[str, object]]:
+        from phantomdb.core.catalog.system.types import type_row
+        from phantomdb.frontends.sql.cursors import Cursor
+        if table == "pg_cursors":
+            return [{"name": name, **cursor.listed()} for name, cursor in self._session.cursors.items()
+                    if isinstance(cursor, Cursor)]
+        return [{"name": name, "statement": item.statement.text, "parameter_types": [
+            type_row(type_).shown for type_ in item.types], "prepare_time": datetime.fromtimestamp(item.created_s, UTC),
+            "from_sql": item.statement.text[:7].upper() == "PREPARE"} for name, item in self.prepared.items()]
+
+    def resolved(self, owner: CatalogObject, expression: str | None = None) -> str:
+        from phantomdb.frontends.sql.stored_texts import resolved
+        return resolved(owner, expression)
 
 
 # -------------------------------------------------------------------- the statements

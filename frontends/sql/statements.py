@@ -17,6 +17,7 @@ from typing import IO, TYPE_CHECKING, Any, Literal, NamedTuple
 from phantomdb.core._ext.rows.row_reads import RangeQuery
 from phantomdb.core._ext.text.sql_text import lift
 from phantomdb.core.catalog.objects import Domain
+from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of
 from phantomdb.core.catalog.system.types import TYPES
 from phantomdb.core.query.errors import (
     FeatureNotSupported, NoActiveTransaction, SyntaxFailure, TransactionAborted, UndefinedObject,
@@ -126,7 +127,10 @@ class Statements:
             if type_ is None:
                 raise FeatureNotSupported(f"parameters of the type {row.shown} are not supported")
             return array(type_) if row.element else type_
-        match self.session.catalog.get(oid):
+        if id_of(oid, ARRAY) and (element := self.type_of(oid - ARRAY + TYPE)) is not None:
+            return array(element)
+        catalog = self.session.catalog
+        match catalog.composite(id_of(oid, TYPE)) or catalog.get(id_of(oid, TYPE)):
             case Enumeration() as enumeration:
                 return enumerated(enumeration)
             case Composite() as composite:

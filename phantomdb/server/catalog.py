@@ -9,7 +9,8 @@ from starlette.responses import Response
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Database, Schema, Table, View
 from phantomdb.core.catalog.references import path_of, relations_from
-from phantomdb.core.catalog.system.objects import default_of, index_definition, index_part
+from phantomdb.core.catalog.system.definitions import index_definition
+from phantomdb.core.catalog.system.written import default_of, index_part
 from phantomdb.core.query.planning.counts import row_count
 from phantomdb.server.json_values import encode
 from phantomdb.server.operations import JSON, Call, HttpOperation
@@ -106,8 +107,8 @@ def _table(session: Session, catalog: Catalog, schema: Schema, table: Table) -> 
         None if column.generated is None else column.generated.text, bool(column.identity), column.comment)
         for column in table.columns]
     indexes = [CatalogIndex(
-        index.name, [index_part(table, part) for part in index.columns], index_definition(catalog, table, index),
-        index.is_unique, index.state.value) for index in table.indexes]
+        index.name, [index_part(catalog, table, part) for part in index.columns],
+        index_definition(catalog, table, index), index.is_unique, index.state.value) for index in table.indexes]
     references = [Reference(
         relation.name, [".".join(map(str, path_of(table, path))) for path in relation.places],
         catalog.schema_by_id(relation.target.schema).name, relation.target.name,

@@ -133,7 +133,7 @@ def test_generated_identity_serial() -> None:
                                                                                                           "42601"),
     ("a int,", "42601"), ("select int", "42601"), ("a int primary key primary key", "42P16"),
     ("a int check (true) deferrable", "42601"), ("a int deferrable", "42601"),
-    ("a int unique not deferrable initially deferred", "42601"), ("a int, unique (a) include (b)", "0A000"),
+    ("a int unique not deferrable initially deferred", "42601"), ("a int, unique (a) include (nix)", "42703"),
     ("a int, exclude using gist (a with =)", "0A000"), ("a int, primary key (nix)", "42703"),
     ("a int, primary key (a) deferrable", "42P16"), ("a int, unique (a, a)", "42701"),
     ("a int check (a > 0) not enforced", "0A000"),
@@ -143,13 +143,13 @@ def test_columns_that_are_refused(column: str, state: str) -> None:
 
 
 @pytest.mark.parametrize("text", [
-    "create table t (a int) partition by range (a)", "create table t () inherits (item)", "create table t of x",
+    "create table t () inherits (item)", "create table t of x",
     "create extension x", "create type e as range (subtype = int)",
     "create function f() returns int language c as 'x'",
     "create trigger x before insert on item execute function f()",
     "create role x", "create view v as select 1 with check option",
     "create schema authorization x",
-    "create schema x authorization y", "create database x owner y", "drop database x with (force)",
+    "create schema x authorization y", "create database x template main", "drop database x with (force)",
     "alter database main rename to x", "create table t as execute x"])
 def test_what_is_not_supported_says_so(sql: Sql, text: str) -> None:
     before = sql.catalog
@@ -205,7 +205,7 @@ def test_what_only_says_how_postgresql_stores_a_table_is_passed_over(sql: Sql) -
                  "alter table item replica identity full", "alter table item cluster on x",
                  "create index i on item (a) with (fillfactor = 70, deduplicate_items = off) tablespace x",
                  "alter index i set tablespace x", "create schema s; alter schema s owner to x",
-                 "comment on index i is 'x'"):
+                 "comment on extension plpgsql is 'x'"):
         notices = sql.run(text).notices
         assert notices and all(notice.endswith("no effect here") for notice in notices), (text, notices)
     assert sql.table("t3").primary_key == (1,) and sql.table("t4").indexes
@@ -434,7 +434,7 @@ def test_alter_if_exists(sql: Sql) -> None:
 @pytest.mark.parametrize(("action", "state"), [
     ("alter a type serial", "42704"), ("alter nix type bigint", "42703"), ("set schema x", "3F000"),
     ("alter a add generated always as identity", "42P16"), ("set (nix = 3)", "22023"),
-    ("enable replica trigger x", "0A000"), ("inherit x", "0A000"), ("alter constraint x deferrable", "0A000"),
+    ("enable replica trigger x", "0A000"), ("inherit x", "0A000"), ("alter constraint x deferrable", "42704"),
     ("alter a set default b", "0A000"),
     ("alter nix set default 1", "42703"), ("alter a set default 'x'", "22P02"), ("drop nix", "42703"),
     ("add constraint u unique using index i", "42704"), ("rename constraint nix to x", "42704"), ("rename nix to x",
@@ -536,7 +536,7 @@ def test_schemas_and_databases(sql: Sql) -> None:
     assert sql.catalog.schema(1, "s") is None
     sql.run("create database d")
     assert sql.run("create database if not exists d").notices
-    assert state_of(sql, "create database d") == "42710"
+    assert state_of(sql, "create database d") == "42P04"
     assert state_of(sql, "drop database main") == "2BP01"
     sql.run("drop database d; drop database if exists d")
     assert sql.catalog.database("d") is None

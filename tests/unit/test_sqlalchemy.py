@@ -456,8 +456,9 @@ def test_a_reflected_table_can_be_made_again(engine: sa.Engine, tmp_path: Path) 
 def test_a_shared_database_is_reflected_alike(tmp_path: Path) -> None:
     metadata, found = sa.MetaData(), []
     sa.Table("item", metadata, sa.Column("id", sa.Integer, sa.Identity(), primary_key=True),
-             sa.Column("name", sa.String(9), unique=True), sa.Column("n", sa.Integer, server_default="1"),
-             sa.Index("by_n", "n", sa.text("lower(name)"), sa.text("(n + 1) DESC"), postgresql_where=sa.text("n > 1")))
+             sa.Column("name", sa.String(9), unique=True), sa.Column("n", sa.Integer, server_default=sa.text("1")),
+             sa.Index("by_n", "n", sa.text("lower(name::text)"), sa.text("(n + 1) DESC"),
+                      postgresql_where=sa.text("(n > 1)")))
     for url in (f"phantomdb:///{tmp_path / 'data'}?shared=true", "phantomdb:///:memory:"):
         engine = sa.create_engine(url)
         metadata.create_all(engine)

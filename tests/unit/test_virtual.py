@@ -10,6 +10,7 @@ from definition_tools import Sql
 
 import phantomdb
 from phantomdb.core.catalog import system
+from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.types import TYPES, format_type, oid_of_name, type_modifier, type_oid
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import QueryError, UndefinedColumn, UndefinedTable
@@ -108,7 +109,7 @@ def test_information_schema_tables_and_columns(sql: Sql) -> None:
     assert number["column_default"] == "nextval('item_n_seq'::regclass)" and number["is_nullable"] == "NO"
     assert (columns["id"]["is_identity"], columns["id"]["identity_generation"], columns["id"]["column_default"]) == (
         "YES", "ALWAYS", None)
-    assert (columns["twice"]["is_generated"], columns["twice"]["generation_expression"]) == ("ALWAYS", "id * 2")
+    assert (columns["twice"]["is_generated"], columns["twice"]["generation_expression"]) == ("ALWAYS", "(id * 2)")
     assert (columns["tags"]["data_type"], columns["tags"]["udt_name"]) == ("ARRAY", "_text")
     code = rows(sql, "information_schema.columns", column_name="code")[0]
     assert (code["data_type"], code["character_maximum_length"]) == ("character varying", 10)
@@ -130,14 +131,13 @@ def test_information_schema_constraints(sql: Sql) -> None:
     assert (rule["unique_constraint_schema"], rule["unique_constraint_name"], rule["delete_rule"]) == (
         "s", "customer_pkey", "CASCADE")
     (check,) = rows(sql, "information_schema.check_constraints", constraint_name="item_price_check")
-    assert check["check_clause"] == "(price > 0)"
+    assert check["check_clause"] == "((price > (0)::numeric))"
 
 
 def test_information_schema_the_rest(sql: Sql) -> None:
     assert [row["schema_name"] for row in rows(sql, "information_schema.schemata")] == [
         "pg_catalog", "information_schema", "public", "s"]
-    assert {row["sequence_name"] for row in rows(sql, "information_schema.sequences")} == {"item_id_seq", "item_n_seq",
-                                                                                           "q"}
+    assert {row["sequence_name"] for row in rows(sql, "information_schema.sequences")} == {"item_n_seq", "q"}
     assert rows(sql, "information_schema.sequences", sequence_name="q")[0]["cycle_option"] == "YES"
     assert rows(sql, "information_schema.views")[0]["view_definition"] == " select id, name from item;"
 
@@ -148,28 +148,28 @@ def test_pg_class_and_attributes(sql: Sql) -> None:
     assert {name for name, kind in kinds.items() if kind == "i"} == {
         "customer_pkey", "customer_code_key", "item_pkey", "Odd Name", "old", "note_pkey", "note_author_name_idx"}
     assert (kinds["v"], kinds["q"]) == ("v", "S")
-    item = sql.table("item").id
+    item = oid(sql.table("item").id)
     attributes = {row["attname"]: row for row in rows(sql, "pg_attribute", attrelid=item)}
     assert attributes["price"]["atttypmod"] == ((8 << 16) | 2) + 4 and attributes["price"]["atthasdef"]
     assert (attributes["id"]["attidentity"], attributes["id"]["atthasdef"]) == ("a", False)
     assert (attributes["twice"]["attgenerated"], attributes["name"]["attnotnull"]) == ("s", True)
     defaults = {row["adnum"]: row["adbin"] for row in rows(sql, "pg_attrdef", adrelid=item)}
-    assert defaults == {2: "1.50", 4: "id * 2", 5: "nextval('item_n_seq'::regclass)"}
+    assert defaults == {2: "1.50", 4: "(id * 2)", 5: "nextval('item_n_seq'::regclass)"}
 
 
 def test_pg_index(sql: Sql) -> None:
     (odd_class,) = rows(sql, "pg_class", relname="Odd Name")
     (odd,) = rows(sql, "pg_index", indexrelid=odd_class["oid"])
     assert (odd["indkey"], odd["indoption"], odd["indisunique"], odd["indpred"]) == ([0, 0, 6], [3, 0, 2], True,
-                                                                                     "price > 5")
+                                                                                     "(price > (5)::numeric)")
     assert not odd["indisvalid"]                             # it is not built yet
-    (primary,) = rows(sql, "pg_index", indrelid=sql.table("item").id, indisprimary=True)
+    (primary,) = rows(sql, "pg_index", indrelid=oid(sql.table("item").id), indisprimary=True)
     assert primary["indkey"] == [3, 1] and primary["indisvalid"]
 
 
 def test_pg_constraint(sql: Sql) -> None:
     (foreign,) = rows(sql, "pg_constraint", contype="f")
-    customer = sql.table("customer", "s").id
+    customer = oid(sql.table("customer", "s").id)
     assert (foreign["confrelid"], foreign["conkey"], foreign["confkey"], foreign["confdeltype"],
             foreign["condeferred"]) == (
         customer, [6], [1], "c", True)
@@ -180,14 +180,16 @@ def test_pg_constraint(sql: Sql) -> None:
 
 def test_pg_views_of_definitions(sql: Sql) -> None:
     assert rows(sql, "pg_indexes", indexname="Odd Name")[0]["indexdef"] == (
-        'CREATE UNIQUE INDEX "Odd Name" ON public.item USING btree (lower(name) DESC, (price + 1), owner NULLS FIRST) '
-        "WHERE (price > 5)")
+        'CREATE UNIQUE INDEX "Odd Name" ON public.item USING btree (lower(name) DESC, ((price + (1)::numeric)), '
+        "owner NULLS FIRST) WHERE (price > (5)::numeric)")
     assert rows(sql, "pg_indexes", indexname="note_author_name_idx")[0]["indexdef"].endswith(
         "btree (author.name) WITH (multi_key)")
     assert {row["tablename"] for row in rows(sql, "pg_tables")} == {"customer", "item", "note"}
-    assert rows(sql, "pg_stat_user_tables", relname="item")[0]["relid"] == sql.table("item").id
-    assert {row["objsubid"]: row["description"] for row in rows(sql, "pg_description")} == {0: "things", 2: "in euros"}
-    owned = {row["refobjsubid"]: row["deptype"] for row in rows(sql, "pg_depend", refobjid=sql.table("item").id)}
+    assert rows(sql, "pg_stat_user_tables", relname="item")[0]["relid"] == oid(sql.table("item").id)
+    assert {row["objsubid"]: row["description"]
+            for row in rows(sql, "pg_description", classoid=1259)} == {0: "things", 2: "in euros"}
+    owned = {row["refobjsubid"]: row["deptype"]
+             for row in rows(sql, "pg_depend", classid=1259, objsubid=0, refobjid=oid(sql.table("item").id))}
     assert owned[1] == "i" and owned[5] == "a"
 
 
@@ -200,17 +202,17 @@ def test_index_definitions_can_be_read_again(sql: Sql) -> None:
             again.run(f'drop index {schema}."{row["indexname"]}"; {row["indexdef"]}')
             after = again.table(row["tablename"], schema).index(row["indexname"])
             assert before is not None and after is not None
-            assert (before.columns, before.ttl_s, before.is_multi_key, before.is_unique) == (
-                after.columns, after.ttl_s, after.is_multi_key, after.is_unique)
+            assert (before.ttl_s, before.is_multi_key, before.is_unique) == (
+                after.ttl_s, after.is_multi_key, after.is_unique)
+            assert rows(again, "pg_indexes", indexname=row["indexname"]) == [row]
 
 
 @pytest.mark.parametrize("type_", [
     ANY, BIGINT, BOOL, BYTES, DATE, DOUBLE, INT, INTERVAL, JSON, NUMERIC, REAL, SMALLINT, TEXT, TIME, TIMESTAMP,
     TIMESTAMPTZ, UUID_TYPE, char(3), varchar(20), decimal(10, 3), array(INT), array(varchar(5))])
 def test_types_have_postgresqls_names(type_: Any) -> None:
-    oid = type_oid(type_)
-    assert oid in TYPES
-    assert format_type(oid, type_modifier(type_)) == (str(type_) if type_ is not ANY else '"any"')
+    assert type_oid(type_) in TYPES
+    assert format_type(type_oid(type_), type_modifier(type_)) == (str(type_) if type_ is not ANY else '"any"')
 
 
 def test_type_names() -> None:
@@ -228,18 +230,18 @@ def test_definitions_as_text(sql: Sql) -> None:
     assert call(sql, "pg_get_indexdef", 1) is None
     shown = {row["conname"]: call(sql, "pg_get_constraintdef", row["oid"], True) for row in rows(sql, "pg_constraint")}
     assert shown == {
-        "item_pkey": "PRIMARY KEY (name, id)", "item_price_check": "CHECK ((price > 0))",
+        "item_pkey": "PRIMARY KEY (name, id)", "item_price_check": "CHECK (price > 0::numeric)",
         "note_pkey": "PRIMARY KEY (_id)",
         "item_owner_fkey":
             "FOREIGN KEY (owner) REFERENCES s.customer(id) ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED",
         "customer_pkey": "PRIMARY KEY (id)", "customer_code_key": "UNIQUE (code)"}
-    assert call(sql, "pg_get_viewdef", "v") == call(sql, "pg_get_viewdef", sql.view("v").id, True) == (
+    assert call(sql, "pg_get_viewdef", "v") == call(sql, "pg_get_viewdef", oid(sql.view("v").id), True) == (
         " select id, name from item;")
     assert call(sql, "pg_get_expr", "a + 1", 5) == "a + 1"
 
 
 def test_names_and_ids(sql: Sql) -> None:
-    item, customer = sql.table("item").id, sql.table("customer", "s").id
+    item, customer = oid(sql.table("item").id), oid(sql.table("customer", "s").id)
     assert call(sql, "regclass", "item") == call(sql, "to_regclass", "public.item") == item
     assert call(sql, "regclass", customer) == "s.customer"
     assert call(sql, "regclass", str(item)) == item
@@ -248,13 +250,13 @@ def test_names_and_ids(sql: Sql) -> None:
     assert call(sql, "regclass", call(sql, "regclass", "item_pkey")) == "item_pkey"
     assert call(sql, "regclass", "pg_catalog.pg_class") == 1259
     assert call(sql, "regtype", "integer") == 23 and call(sql, "regtype", 1700) == "numeric"
-    assert call(sql, "regnamespace", "s") == sql.catalog.schema(1, "s").id          # type: ignore[union-attr]
+    assert call(sql, "regnamespace", "s") == oid(sql.catalog.schema(1, "s").id)          # type: ignore[union-attr]
     with pytest.raises(UndefinedTable):
         call(sql, "regclass", "nix")
 
 
 def test_comments_sequences_and_visibility(sql: Sql) -> None:
-    item = sql.table("item").id
+    item = oid(sql.table("item").id)
     assert call(sql, "obj_description", item, "pg_class") == "things"
     assert (call(sql, "col_description", item, 2), call(sql, "col_description", item, 1)) == ("in euros", None)
     assert call(sql, "pg_get_serial_sequence", "item", "n") == "public.item_n_seq"
@@ -262,7 +264,7 @@ def test_comments_sequences_and_visibility(sql: Sql) -> None:
     with pytest.raises(UndefinedColumn):
         call(sql, "pg_get_serial_sequence", "item", "nix")
     assert call(sql, "pg_table_is_visible", item) is True
-    assert call(sql, "pg_table_is_visible", sql.table("customer", "s").id) is False
+    assert call(sql, "pg_table_is_visible", oid(sql.table("customer", "s").id)) is False
     assert call(sql, "pg_table_is_visible", 999) is None
     sql.run("create table s.item (a int)")
     sql.path = ["s", "public"]

@@ -1,248 +1,213 @@
-"""What the virtual tables and the related functions share: object ids, and definitions as text.
+"""The objects of one database, as the system tables list them.
 
-The object id of relations, indexes, schemas and databases is their id in the catalog. Objects without an id there get a
-constant number far above those: the id of their table marked with the kind, or a hash of their name.
+`Directory` has what takes a pass over the catalog: indexes, constraints, triggers and defaults with their oids. It
+shows a partition as the table that it is in PostgreSQL (core/catalog/partitions/shown.py).
 """
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
+from functools import cached_property, lru_cache
+from typing import TypeVar
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.catalog.catalog import Catalog, Relation
+from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.objects import (
-    Check, Column, ForeignKey, Index, IndexColumn, Schema, StoredExpression, Table, View,
+    CatalogObject, Check, Column, Database, Domain, ForeignKey, Index, IndexColumn, Partition, RoleDefinition, Schema,
+    Sequence, Table, Trigger, View,
 )
-from phantomdb.core.pattern import pattern
-from phantomdb.core.query import plan
-from phantomdb.core.values import Enumeration, Interval
+from phantomdb.core.catalog.partitions import shown
+from phantomdb.core.catalog.system.oids import OWNER, PRIMARY_INDEX, HashedOids, hashed_oid, id_of, oid
 
-# These differ from PostgreSQL's 11 and 13000, which a user's schema may have here.
-PG_CATALOG, INFORMATION_SCHEMA = 2_000_000_011, 2_000_013_000
-OWNER, BTREE, HEAP, COLLATION_DEFAULT, COLLATION_C, OPERATORS = 10, 403, 2, 100, 950, 1978
-# Ids of PostgreSQL's own tables, for obj_description(oid, 'pg_class') and comparisons with ...::regclass.
-SYSTEM_TABLES = {"pg_class": 1259, "pg_type": 1247, "pg_attribute": 1249, "pg_proc": 1255, "pg_database": 1262,
-                 "pg_authid": 1260, "pg_attrdef": 2604, "pg_constraint": 2606, "pg_namespace": 2615, "pg_index": 2610,
-                 "pg_am": 2601, "pg_description": 2609, "pg_collation": 3456}
-_PRIMARY_INDEX, _PRIMARY_KEY, _UNIQUE, _DEFAULT, _HASHED = (kind << 48 for kind in range(1, 6))
-_COLUMN_BITS = 12
-_NEXTVAL = pattern(r"^(nextval\('[^']+')\)$")
+__all__ = ["OWNER", "Constraint", "Directory", "IndexEntry", "TriggerEntry", "directory", "hashed_oid", "id_of", "oid",
+           "relations", "schemas", "tables"]
 
+T = TypeVar("T")
 
-def primary_index_oid(table: Table) -> int:
-    return _PRIMARY_INDEX | table.id
-
-
-def label_oid(enumeration: Enumeration, position: int) -> int:
-    return _DEFAULT | enumeration.id << _COLUMN_BITS | position
-
-
-def default_oid(table: Table, column: Column) -> int:
-    return _DEFAULT | table.id << _COLUMN_BITS | column.id
-
-
-def hashed_oid(*parts: object) -> int:
-    """An object id for things that have only a name."""
-    from hashlib import blake2b                              # imports OpenSSL
-    return _HASHED | int.from_bytes(blake2b(repr(parts).encode(), digest_size=6).digest(), "big")
-
-
-# -------------------------------------------------------------------- constraints
 
 @dataclass(frozen=True, slots=True)
-class Constraint:
-    """Any constraint of a table. `kind`: as in pg_constraint.contype. `index`: object id of the index behind it."""
+class IndexEntry:
+    """An index; that of a primary key is described as one, too. `parent`: the oid of the partitioned table's index
+    that it is part of."""
 
     oid: int
     table: Table
-    name: str
+    index: Index
+    parent: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Constraint:
+    """Any constraint of a table or domain. `kind`: as in pg_constraint.contype. `index`: the oid of the index behind
+    it. `parent`: the oid of the partitioned table's constraint that it is inherited from."""
+
+    oid: int
+    owner: Table | Domain
     kind: str
     columns: tuple[int, ...]
+    definition: Index | Check | ForeignKey
     index: int = 0
-    is_deferrable: bool = False
-    is_deferred: bool = False
-    key: ForeignKey | None = None
-    check: Check | None = None
-    nulls_distinct: bool = True
+    parent: int = 0
+
+    @property
+    def name(self) -> str:
+        return self.definition.name
+
+    @property
+    def timing(self) -> tuple[bool, bool]:
+        """(deferrable, initially deferred)"""
+        item = self.definition
+        return (False, False) if isinstance(item, Check) else (item.is_deferrable, item.is_deferred)
 
 
-def constraints_of(catalog: Catalog, table: Table) -> Iterator[Constraint]:
-    if not table.has_hidden_key:
-        yield Constraint(_PRIMARY_KEY | table.id, table, table.primary_key_name, "p", table.primary_key,
-                         primary_index_oid(table))
-    for index in table.indexes:
-        if index.is_constraint:
-            yield Constraint(_UNIQUE | index.id, table, index.name, "u", tuple(part.column or 0
-                                                                               for part in index.columns),
-                             index.id, index.is_deferrable, index.is_deferred, nulls_distinct=index.nulls_distinct)
-    for check in table.own_checks:
-        columns = tuple(sorted({part.id for part in _columns(check.condition.bound)}))
-        yield Constraint(hashed_oid(table.id, check.name), table, check.name, "c", columns, check=check)
-    for key in table.foreign_keys:
-        target = catalog.table(key.target)
-        yield Constraint(hashed_oid(table.id, key.name), table, key.name, "f", key.columns, index_behind(target, key),
-                         key.is_deferrable, key.is_deferred, key)
+@dataclass(frozen=True, slots=True)
+class TriggerEntry:
+    oid: int
+    table: Table
+    trigger: Trigger
+    parent: int = 0
 
 
-def _columns(expression: plan.Expression) -> Iterator[plan.Column]:
-    from phantomdb.core.query.planning.rewrite import walk
-    return (part for part in walk(expression) if isinstance(part, plan.Column))
+class Directory:
+    """One database in one catalog."""
+
+    def __init__(self, catalog: Catalog, database: str) -> None:
+        self.catalog, self.database = catalog, catalog.database(database)
+        self.schemas = [] if self.database is None else catalog.schemas(self.database.id)
+
+    @cached_property
+    def members(self) -> list[tuple[Schema, CatalogObject]]:
+        """Everything in its schemas, by the names of schema and object."""
+        by_id = {schema.id: schema for schema in self.schemas}
+        found = [(by_id[item.schema], shown.as_table(self.catalog, item) if isinstance(item, Table | View) else item)
+                 for item in self.catalog.objects.values()
+                 if not isinstance(item, Database | Schema | RoleDefinition) and item.schema in by_id]
+        return sorted(found, key=lambda pair: (pair[0].name, pair[1].name, pair[1].id))
+
+    def all(self, kind: type[T]) -> Iterator[tuple[Schema, T]]:
+        return ((schema, item) for schema, item in self.members if isinstance(item, kind))
+
+    @cached_property
+    def tables(self) -> dict[int, Table]:
+        """By id."""
+        return {table.id: table for _, table in self.all(Table)}
+
+    def partition(self, table: Table) -> Partition | None:
+        stored = self.catalog.get(table.id)
+        return stored.partition if isinstance(stored, View) else None
+
+    @cached_property
+    def _from_the_top(self) -> list[Table]:
+        """Each partitioned table comes before its partitions."""
+        return sorted(self.tables.values(), key=lambda table: len(shown.ancestors(self.catalog, table.id)))
+
+    def _above(self, table: Table, item: Index | Check | ForeignKey | Trigger) -> int:
+        """The id of the table from which a partition has inherited the item; 0: it is its own."""
+        partition = self.partition(table)
+        return 0 if partition is None or item.partition == table.id else partition.parent
+
+    @cached_property
+    def indexes(self) -> dict[int, IndexEntry]:
+        entries: dict[int, IndexEntry] = {}
+        oids: dict[tuple[int, int], int] = {}                # by the ids of table and index
+        hashed = HashedOids()
+        for table in self._from_the_top:
+            for index in indexes_of(table):
+                above = self._above(table, index)
+                number = oids[table.id, index.id] = hashed(table.id, index.id) if above else oid(
+                    index.id) if index.id else oid(table.id, PRIMARY_INDEX)
+                entries[number] = IndexEntry(number, table, index, oids.get((above, index.id), 0))
+        return entries
+
+    @cached_property
+    def indexes_by_table(self) -> dict[int, list[IndexEntry]]:
+        found: dict[int, list[IndexEntry]] = {table.id: [] for table in self._from_the_top}
+        for entry in self.indexes.values():
+            found[entry.table.id].append(entry)
+        return found
+
+    def index_behind(self, key: ForeignKey) -> IndexEntry | None:
+        """The index that enforces the key which a foreign key references."""
+        return next((entry for entry in self.indexes_by_table[key.target]
+                     if entry.index.is_unique and entry.index.predicate is None
+                     and {part.column for part in entry.index.columns} == set(key.target_columns)), None)
+
+    @cached_property
+    def constraints(self) -> dict[int, Constraint]:
+        found: list[Constraint] = []
+        oids: dict[tuple[int, str | int], int] = {}          # by the table's id, and the name or the index's oid
+        hashed = HashedOids()
+        for table in self._from_the_top:
+            for entry in self.indexes_by_table[table.id]:
+                if (index := entry.index).is_constraint:
+                    number = oids[0, entry.oid] = hashed(table.id, index.name)
+                    found.append(Constraint(number, table, "p" if index.is_primary else "u", tuple(
+                        [part.column or 0 for part in index.columns]), index, entry.oid,
+                                            oids.get((0, entry.parent), 0)))
+            items: list[Check | ForeignKey] = [*table.own_checks, *table.foreign_keys]
+            for item in items:
+                number = oids[table.id, item.name] = hashed(table.id, item.name)
+                parent = oids.get((self._above(table, item), item.name), 0)
+                if isinstance(item, Check):
+                    found.append(Constraint(number, table, "c", tuple(sorted(columns_of(item.condition))), item, 0,
+                                            parent))
+                else:
+                    behind = self.index_behind(item)
+                    found.append(
+                        Constraint(number, table, "f", item.columns, item, behind.oid if behind else 0, parent))
+        found += [Constraint(hashed(domain.id, check.name), domain, "c", (), check)
+                  for _, domain in self.all(Domain) for check in domain.checks]
+        return {item.oid: item for item in found}
+
+    @cached_property
+    def triggers(self) -> dict[int, TriggerEntry]:
+        entries: dict[int, TriggerEntry] = {}
+        oids: dict[tuple[int, str], int] = {}
+        hashed = HashedOids()
+        for table in self._from_the_top:
+            for trigger in table.triggers:
+                number = oids[table.id, trigger.name] = hashed(table.id, trigger.name)
+                entries[number] = TriggerEntry(number, table, trigger,
+                                               oids.get((self._above(table, trigger), trigger.name), 0))
+        return entries
+
+    @cached_property
+    def defaults(self) -> dict[int, tuple[Table, Column]]:
+        """The columns that have a default or are generated, by the oids of pg_attrdef."""
+        hashed = HashedOids()
+        return {hashed(table.id, column.id): (table, column) for table in self._from_the_top
+                for column in table.columns if has_default(self.catalog, column)}
 
 
-def index_behind(target: Table, key: ForeignKey) -> int:
-    """The object id of the index that enforces the key referenced by a foreign key."""
-    wanted = set(key.target_columns)
-    if set(target.primary_key) == wanted:
-        return primary_index_oid(target)
-    return next((index.id for index in target.indexes if index.is_unique and index.predicate is None
-                 and {part.column for part in index.columns} == wanted), 0)
+@lru_cache(maxsize=4)
+def directory(catalog: Catalog, database: str) -> Directory:
+    return Directory(catalog, database)
 
 
-def constraint_behind(catalog: Catalog, key: ForeignKey) -> str | None:
-    """The name of the primary key or UNIQUE constraint that a foreign key references; None: it references a plain
-    unique index."""
-    target = catalog.table(key.target)
-    index = index_behind(target, key)
-    return next((item.name for item in constraints_of(catalog, target) if item.index == index and item.kind in "pu"),
-                None)
+def has_default(catalog: Catalog, column: Column) -> bool:
+    """Identity columns have none. Nor has a column whose domain gives it one."""
+    if column.default is not None:
+        return column.domain is None or column.default != catalog.domain(column.domain).default
+    return column.generated is not None or (column.sequence is not None and not column.identity)
 
 
-# -------------------------------------------------------------------- looking up
-
-def relations(catalog: Catalog, database: str) -> Iterator[tuple[Schema, Relation]]:
-    """All tables, views and sequences of a database."""
-    for schema in schemas(catalog, database):
-        for relation in catalog.relations(schema.id):
-            yield schema, relation
-
-
-def tables(catalog: Catalog, database: str) -> Iterator[tuple[Schema, Table]]:
-    return ((schema, item) for schema, item in relations(catalog, database) if isinstance(item, Table))
+def indexes_of(table: Table) -> tuple[Index, ...]:
+    """With that of the primary key, whose id is 0."""
+    if table.has_hidden_key:
+        return table.indexes
+    return (Index(0, table.primary_key_name, tuple(map(IndexColumn, table.primary_key)), is_unique=True,
+                  is_constraint=True, is_primary=True), *table.indexes)
 
 
 def schemas(catalog: Catalog, database: str) -> list[Schema]:
-    item = catalog.database(database)
-    return [] if item is None else catalog.schemas(item.id)
+    return directory(catalog, database).schemas
 
 
-def indexes_of(table: Table) -> Iterator[tuple[int, Index | None]]:
-    """(object id, index); the index is None for that of the primary key."""
-    if not table.has_hidden_key:
-        yield primary_index_oid(table), None
-    for index in table.indexes:
-        yield index.id, index
+def relations(catalog: Catalog, database: str) -> Iterator[tuple[Schema, Relation]]:
+    """All tables, views and sequences of a database."""
+    return ((schema, item) for schema, item in directory(catalog, database).members
+            if isinstance(item, Table | View | Sequence))
 
 
-def index_by_oid(catalog: Catalog, database: str, oid: int) -> tuple[Table, Index | None] | None:
-    for _, table in tables(catalog, database):
-        for number, index in indexes_of(table):
-            if number == oid:
-                return table, index
-    return None
-
-
-def default_of(catalog: Catalog, column: Column) -> str | None:
-    """The default as text: an expression, or nextval(...) for a serial column. None for identity columns."""
-    if column.default is not None:
-        return _NEXTVAL.sub(r"\1::regclass)", column.default.text)      # the form that clients look for
-    if column.sequence is not None and not column.identity:
-        sequence = catalog.sequence(column.sequence)
-        return f"nextval('{_qualified(catalog, sequence.schema, sequence.name)}'::regclass)"
-    return None
-
-
-# -------------------------------------------------------------------- definitions as text
-
-def quoted(name: str) -> str:
-    from phantomdb.core.query.functions.quoting import quote_ident
-    return quote_ident(name)
-
-
-def qualified(catalog: Catalog, relation: Relation) -> str:
-    """The name, with its schema unless the search path contains that."""
-    return _qualified(catalog, relation.schema, relation.name)
-
-
-def _qualified(catalog: Catalog, schema: int, name: str) -> str:
-    from phantomdb.core.query import context
-    of = catalog.schema_by_id(schema).name
-    return quoted(name) if is_on_path(of, context.current().search_path) else f"{quoted(of)}.{quoted(name)}"
-
-
-def is_on_path(schema: str, path: Sequence[str]) -> bool:
-    return schema in path or schema == "pg_catalog"
-
-
-def index_definition(catalog: Catalog, table: Table, index: Index | None) -> str:
-    """CREATE INDEX ..., as pg_get_indexdef returns it; `index` None: that of the primary key."""
-    relation = f"{quoted(catalog.schema_by_id(table.schema).name)}.{quoted(table.name)}"
-    if index is None:
-        columns = _names(table, table.primary_key)
-        return f"CREATE UNIQUE INDEX {quoted(table.primary_key_name)} ON {relation} USING btree ({columns})"
-    parts = ", ".join(index_part(table, part) + _direction(part) for part in index.columns)
-    text = f"CREATE {'UNIQUE ' * index.is_unique}INDEX {quoted(index.name)} ON {relation} USING btree ({parts})"
-    if index.included:
-        text += f" INCLUDE ({_names(table, index.included)})"
-    if index.is_unique and not index.nulls_distinct:
-        text += " NULLS NOT DISTINCT"
-    if parameters := index_parameters(index):
-        shown = [f"{name} = {value}".removesuffix(" = true") for name, value in parameters.items()]
-        text += f" WITH ({', '.join(shown)})"
-    return text + (f" WHERE ({index.predicate.text})" if index.predicate is not None else "")
-
-
-def index_parameters(index: Index) -> dict[str, str]:
-    """The parameters after WITH, in SQL's form."""
-    parameters = {} if index.ttl_s is None else {"expire_after": f"'{_span(index.ttl_s)}'"}
-    return parameters | ({"multi_key": "true"} if index.is_multi_key else {})
-
-
-def _span(seconds: float) -> Interval:
-    days, rest = divmod(seconds, 86400)
-    return Interval(0, int(days), round(rest * 1e6))
-
-
-def index_part(table: Table, part: IndexColumn) -> str:
-    """A column, a path with dots, or an expression, in parentheses unless it is a call."""
-    if part.expression is not None:
-        return _expression(part.expression)
-    names = [table.column_by_id(part.column or 0).name, *map(str, part.path)]
-    return ".".join(quoted(name) for name in (names[1:] if table.is_flexible and part.path else names))
-
-
-def _expression(stored: StoredExpression) -> str:
-    bound = stored.bound
-    is_call = isinstance(bound, plan.Call) and stored.text.lower().startswith(f"{bound.name}(")
-    return stored.text if is_call else f"({stored.text})"
-
-
-def _direction(part: IndexColumn) -> str:
-    text = " DESC" if part.is_descending else ""
-    if part.nulls_first is not part.is_descending:
-        text += " NULLS FIRST" if part.nulls_first else " NULLS LAST"
-    return text
-
-
-def constraint_definition(catalog: Catalog, constraint: Constraint) -> str:
-    """The definition as pg_get_constraintdef returns it."""
-    table = constraint.table
-    if constraint.check is not None:
-        return f"CHECK (({constraint.check.condition.text}))"
-    columns = _names(table, constraint.columns)
-    if constraint.key is None:
-        word = "PRIMARY KEY" if constraint.kind == "p" else "UNIQUE"
-        text = f"{word}{' NULLS NOT DISTINCT' * (not constraint.nulls_distinct)} ({columns})"
-    else:
-        key = constraint.key
-        target = catalog.table(key.target)
-        text = f"FOREIGN KEY ({columns}) REFERENCES {qualified(catalog, target)}({_names(target, key.target_columns)})"
-        for event, action in (("UPDATE", key.on_update), ("DELETE", key.on_delete)):
-            text += f" ON {event} {action.value.upper()}" if action.value != "no action" else ""
-    return text + " DEFERRABLE" * constraint.is_deferrable + " INITIALLY DEFERRED" * constraint.is_deferred
-
-
-def _names(table: Table, columns: Sequence[int]) -> str:
-    return ", ".join(quoted(table.column_by_id(number).name) for number in columns)
-
-
-def view_definition(view: View) -> str:
-    return f" {view.text};"
+def tables(catalog: Catalog, database: str) -> Iterator[tuple[Schema, Table]]:
+    return directory(catalog, database).all(Table)

@@ -2,64 +2,81 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from functools import partial
 
-from phantomdb.core.catalog.system import objects as o
-from phantomdb.core.catalog.objects import Sequence, View
+from phantomdb.core.catalog.objects import Sequence, Table, View
+from phantomdb.core.catalog.system import definitions
+from phantomdb.core.catalog.system.oids import oid
+from phantomdb.core.catalog.system.ownership import owner_name
+from phantomdb.core.catalog.system.pg_relations import has_triggers
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.query.context import current
 from phantomdb.core.query.values import time_zones
-from phantomdb.core.values import Interval
+from phantomdb.core.values import Interval, Kind, Type
 
 
 @table("pg_catalog.pg_tables", """schemaname name, tablename name, tableowner name, tablespace name, hasindexes bool,
-    hasrules bool=f, hastriggers bool, rowsecurity bool=f""")
+    hasrules bool=f, hastriggers bool, rowsecurity bool""")
 def _tables(context: VirtualContext) -> Iterator[Row]:
-    for schema, item in o.tables(context.catalog, context.database):
+    for schema, item in context.directory.all(Table):
         if item.materialized is None:
-            yield {"schemaname": schema.name, "tablename": item.name, "tableowner": context.user,
-                   "hasindexes": any(True for _ in o.indexes_of(item)),
-                   "hastriggers": bool(item.foreign_keys or context.catalog.referencing(item.id))}
+            yield {"schemaname": schema.name, "tablename": item.name, "tableowner": owner_name(context, item),
+                   "hasindexes": bool(item.indexes) or not item.has_hidden_key, "rowsecurity": item.has_row_security,
+                   "hastriggers": partial(has_triggers, context, item)}
 
 
 @table("pg_catalog.pg_matviews", """schemaname name, matviewname name, matviewowner name, tablespace name, hasindexes
-    bool, ispopulated bool=t, definition text""")
+    bool, ispopulated bool, definition text""")
 def _materialized(context: VirtualContext) -> Iterator[Row]:
-    for schema, item in o.tables(context.catalog, context.database):
+    for schema, item in context.directory.all(Table):
         if item.materialized is not None:
-            yield {"schemaname": schema.name, "matviewname": item.name, "matviewowner": context.user,
-                   "hasindexes": any(True for _ in o.indexes_of(item)),
-                   "definition": o.view_definition(item.materialized)}
+            yield {"schemaname": schema.name, "matviewname": item.name, "matviewowner": owner_name(context, item),
+                   "hasindexes": bool(item.indexes), "ispopulated": item.is_populated,
+                   "definition": partial(definitions.view_definition, item.materialized)}
 
 
 @table("pg_catalog.pg_views", "schemaname name, viewname name, viewowner name, definition text")
 def _views(context: VirtualContext) -> Iterator[Row]:
-    for schema, item in o.relations(context.catalog, context.database):
-        if isinstance(item, View):
-            yield {"schemaname": schema.name, "viewname": item.name, "viewowner": context.user,
-                   "definition": o.view_definition(item)}
+    for schema, item in context.directory.all(View):
+        yield {"schemaname": schema.name, "viewname": item.name, "viewowner": owner_name(context, item),
+               "definition": partial(definitions.view_definition, item)}
 
 
 @table("pg_catalog.pg_indexes", "schemaname name, tablename name, indexname name, tablespace name, indexdef text")
 def _indexes(context: VirtualContext) -> Iterator[Row]:
-    for schema, item in o.tables(context.catalog, context.database):
-        for _, index in o.indexes_of(item):
-            yield {"schemaname": schema.name, "tablename": item.name,
-                   "indexname": item.primary_key_name if index is None else index.name,
-                   "indexdef": o.index_definition(context.catalog, item, index)}
+    for schema, item in context.directory.all(Table):
+        for entry in context.directory.indexes_by_table[item.id]:
+            yield {"schemaname": schema.name, "tablename": item.name, "indexname": entry.index.name,
+                   "indexdef": partial(definitions.index_definition, context.catalog, item, entry.index)}
 
 
-@table("pg_catalog.pg_sequences", """schemaname name, sequencename name, sequenceowner name, data_type text=bigint,
+def _last_value(sequence: Sequence) -> int | None:
+    value, _, is_called = current().sequences.state(sequence.id)
+    return value if is_called else None
+
+
+@table("pg_catalog.pg_sequences", """schemaname name, sequencename name, sequenceowner name, data_type regtype,
     start_value bigint, min_value bigint, max_value bigint, increment_by bigint, cycle bool, cache_size bigint,
     last_value bigint""")
 def _sequences(context: VirtualContext) -> Iterator[Row]:
-    for schema, item in o.relations(context.catalog, context.database):
-        if isinstance(item, Sequence):
-            value, _, is_called = current().sequences.state(item.id)
-            yield {"schemaname": schema.name, "sequencename": item.name, "sequenceowner": context.user,
-                   "start_value": item.start, "min_value": item.minimum, "max_value": item.maximum,
-                   "increment_by": item.increment, "cycle": item.is_cyclic, "cache_size": item.cache,
-                   "last_value": value if is_called else None}
+    for schema, item in context.directory.all(Sequence):
+        yield {"schemaname": schema.name, "sequencename": item.name, "sequenceowner": owner_name(context, item),
+               "data_type": str(Type(Kind.INT, item.bits)), "start_value": item.start, "min_value": item.minimum,
+               "max_value": item.maximum, "increment_by": item.increment, "cycle": item.is_cyclic,
+               "cache_size": item.cache, "last_value": partial(_last_value, item)}
+
+
+def _of_session(name: str, _context: VirtualContext) -> Iterable[Row]:
+    configuration = current().configuration
+    return () if configuration is None else configuration.listed(name)
+
+
+table("pg_catalog.pg_cursors", """name text, statement text, is_holdable bool, is_binary bool, is_scrollable bool,
+    creation_time timestamptz""")(partial(_of_session, "pg_cursors"))
+table("pg_catalog.pg_prepared_statements", """name text, statement text, prepare_time timestamptz, parameter_types
+    regtype[], from_sql bool, generic_plans bigint, custom_plans bigint""")(
+        partial(_of_session, "pg_prepared_statements"))
 
 
 @table("pg_catalog.pg_settings", """name text, setting text, unit text, category text=Session, short_desc text=,
@@ -97,16 +114,14 @@ def _interval(ahead: datetime.timedelta | None) -> Interval:
     bigint, autovacuum_count bigint, analyze_count bigint, autoanalyze_count bigint""")
 def _table_statistics(context: VirtualContext) -> Iterator[Row]:
     """One row for each table; NULL for figures that are not collected here."""
-    for schema, item in o.tables(context.catalog, context.database):
-        yield {"relid": item.id, "schemaname": schema.name, "relname": item.name}
+    for schema, item in context.directory.all(Table):
+        yield {"relid": oid(item.id), "schemaname": schema.name, "relname": item.name}
 
 
 @table("pg_catalog.pg_stat_user_indexes", """relid oid, indexrelid oid, schemaname name, relname name, indexrelname
     name, idx_scan bigint, idx_tup_read bigint, idx_tup_fetch bigint""")
 def _index_statistics(context: VirtualContext) -> Iterator[Row]:
-    for schema, item in o.tables(context.catalog, context.database):
-        for oid, index in o.indexes_of(item):
-            yield {"relid": item.id, "indexrelid": oid, "schemaname": schema.name, "relname": item.name,
-                   "indexrelname": item.primary_key_name if index is None else index.name}
-
-
+    for schema, item in context.directory.all(Table):
+        for entry in context.directory.indexes_by_table[item.id]:
+            yield {"relid": oid(item.id), "indexrelid": entry.oid, "schemaname": schema.name, "relname": item.name,
+                   "indexrelname": entry.index.name}

@@ -3,7 +3,8 @@
     @table("pg_catalog.pg_am", "oid oid, amname name, amhandler text=-, amtype char=i")
     def _access_methods(context): yield {"oid": 403, "amname": "btree"}
 
-A row names only some columns; the others get the value after `=` in the definition, or NULL.
+A row names only some columns; the others get the value after `=` in the definition, or NULL. A value
+that is costly may be given as a function without arguments, which is called if the query reads the column.
 """
 from __future__ import annotations
 
@@ -14,6 +15,8 @@ from typing import Any
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Column, Table
+from phantomdb.core.catalog.system.objects import Directory, directory
+from phantomdb.core.catalog.system.oids import SYSTEM_TABLES, hashed_oid
 from phantomdb.core.catalog.system.types import COLUMN_TYPES
 from phantomdb.core.values import Kind, Type, Value
 
@@ -28,18 +31,37 @@ class VirtualContext:
     user: str = "phantomdb"
     columns: Callable[[Table], Sequence[Column]] = attrgetter("columns")
 
-
-@dataclass(frozen=True, slots=True)
-class VirtualTable:
-    """`name`: with its schema. `rows`: returns a tuple for each row, with the values of all columns in order."""
-
-    name: str
-    columns: tuple[tuple[str, Type], ...]
-    rows: Callable[[VirtualContext], Iterable[tuple[Value, ...]]]
+    @property
+    def directory(self) -> Directory:
+        return directory(self.catalog, self.database)
 
 
 Row = Mapping[str, Any]
 _Maker = Callable[[VirtualContext], Iterable[Row]]
+
+
+@dataclass(frozen=True, slots=True)
+class VirtualTable:
+    """`name`: with its schema. `defaults`: of each column."""
+
+    name: str
+    columns: tuple[tuple[str, Type], ...]
+    defaults: dict[str, Value]
+    make: _Maker
+
+    @property
+    def oid(self) -> int:
+        return SYSTEM_TABLES.get(self.name.removeprefix("pg_catalog.")) or hashed_oid(self.name)
+
+    def rows(self, context: VirtualContext, positions: Sequence[int] | None = None) -> Iterator[tuple[Value, ...]]:
+        """A tuple for each row, with the values of the columns at `positions`, or of all."""
+        every = list(self.defaults.items())
+        wanted = every if positions is None else [every[position] for position in positions]
+        for row in self.make(context):
+            assert positions is not None or row.keys() <= self.defaults.keys(), row.keys() - self.defaults.keys()
+            yield tuple([value() if callable(value := row.get(name, default)) else value for name, default in wanted])
+
+
 TABLES: dict[str, VirtualTable] = {}
 
 
@@ -55,12 +77,7 @@ def table(name: str, definition: str) -> Callable[[_Maker], _Maker]:
         defaults[column] = _constant(default.strip(), type_) if has_default else None
 
     def register(make: _Maker) -> _Maker:
-        def rows(context: VirtualContext) -> Iterator[tuple[Value, ...]]:
-            for row in make(context):
-                assert row.keys() <= defaults.keys(), row.keys() - defaults.keys()
-                yield tuple((defaults | dict(row)).values())
-
-        TABLES[name] = VirtualTable(name, tuple(columns), rows)
+        TABLES[name] = VirtualTable(name, tuple(columns), defaults, make)
         return make
 
     return register

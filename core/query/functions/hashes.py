@@ -1,4 +1,4 @@
-"""hashtext(): PostgreSQL's hash of text, Bob Jenkins' lookup3."""
+"""PostgreSQL's hash, for hashtext() and for partitions: Bob Jenkins' lookup3."""
 from __future__ import annotations
 
 _MASK = 0xFFFFFFFF
@@ -13,15 +13,28 @@ def _rotated(word: int, bits: int) -> int:
 
 
 def hash_of_text(text: str) -> int:
-    data = text.encode()
+    low = seeded_hash(text.encode(), 0) & _MASK
+    return low - (1 << 32) if low >> 31 else low
+
+
+def _mix(words: list[int]) -> None:
+    for one, other, bits, third in _MIX:
+        words[one] = (words[one] - words[other] & _MASK) ^ _rotated(words[other] & _MASK, bits)
+        words[other] = words[other] + words[third] & _MASK
+
+
+def seeded_hash(data: bytes, seed: int) -> int:
+    """All 64 bits."""
     words = [(_START + len(data)) & _MASK] * 3
+    if seed:
+        words[0] += seed >> 32
+        words[1] += seed & _MASK
+        _mix(words)
     whole = len(data) // 12 * 12
     for start in range(0, whole, 12):
         for number in range(3):
             words[number] += int.from_bytes(data[start + 4 * number:start + 4 * number + 4], "little")
-        for one, other, bits, third in _MIX:
-            words[one] = (words[one] - words[other] & _MASK) ^ _rotated(words[other] & _MASK, bits)
-            words[other] = words[other] + words[third] & _MASK
+        _mix(words)
     rest = data[whole:]
     words[0] += int.from_bytes(rest[:4], "little")
     words[1] += int.from_bytes(rest[4:8], "little")
@@ -29,4 +42,4 @@ def hash_of_text(text: str) -> int:
     words = [word & _MASK for word in words]
     for one, other, bits in _END:
         words[one] = (words[one] ^ words[other]) - _rotated(words[other], bits) & _MASK
-    return words[2] - (1 << 32) if words[2] >> 31 else words[2]
+    return words[1] << 32 | words[2]

@@ -14,22 +14,28 @@ from phantomdb.core.query.values.lengths import limited
 from phantomdb.core.query.values.records import read_record, write_record
 from phantomdb.core.values import BOOL, INT, TEXT, Type, array
 
-# Words that need quotes as names: PostgreSQL's reserved ones, and those that cannot name a column or function.
-_KEYWORDS = frozenset("""
-all analyse analyze and any array as asc asymmetric authorization between bigint binary bit boolean both case cast char
-character check coalesce collate collation column concurrently constraint create cross current_catalog current_date
-current_role current_schema current_time current_timestamp current_user dec decimal default deferrable desc distinct do
-else end except exists extract false fetch float for foreign freeze from full grant greatest group grouping having ilike
-in initially inner inout int integer intersect interval into is isnull join lateral leading least left like limit
-localtime localtimestamp national natural nchar none normalize not notnull null nullif numeric offset on only or order
-out outer overlaps overlay placing position precision primary real references returning right row select session_user
-setof similar smallint some substring symmetric table tablesample then time timestamp to trailing treat trim true union
-unique user using values varchar variadic verbose when where window with xmlattributes xmlconcat xmlelement xmlexists
-xmlforest xmlnamespaces xmlparse xmlpi xmlroot xmlserialize xmltable""".split())
+# Words that need quotes as names, with PostgreSQL's classes: reserved, not for columns, not for functions and types.
+KEYWORDS = {word: kind for kind, words in {
+    "R": """
+        all analyse analyze and any array as asc asymmetric both case cast check collate column constraint create
+        current_catalog current_date current_role current_time current_timestamp current_user default deferrable desc
+        distinct do else end except false fetch for foreign from grant group having in initially intersect into lateral
+        leading limit localtime localtimestamp not null offset on only or order placing primary references returning
+        select session_user some symmetric table then to trailing true union unique user using variadic when where
+        window with""",
+    "T": """
+        authorization binary collation concurrently cross current_schema freeze full ilike inner is isnull join left
+        like natural notnull outer overlaps right similar tablesample verbose""",
+    "C": """
+        between bigint bit boolean char character coalesce dec decimal exists extract float greatest grouping inout int
+        integer interval least national nchar none normalize nullif numeric out overlay position precision real row
+        setof smallint substring time timestamp treat trim values varchar xmlattributes xmlconcat xmlelement xmlexists
+        xmlforest xmlnamespaces xmlparse xmlpi xmlroot xmlserialize xmltable""",
+}.items() for word in words.split()}
 
 
 def quote_ident(name: str) -> str:
-    if re.fullmatch(r"[a-z_][a-z0-9_]*", name) and name not in _KEYWORDS:
+    if re.fullmatch(r"[a-z_][a-z0-9_]*", name) and name not in KEYWORDS:
         return name
     return '"' + name.replace('"', '""') + '"'
 

@@ -109,7 +109,7 @@ _RANKS = {module: rank for rank, module in enumerate(NAMES)}
 _RANKS_OF_OVERLOADS: dict[str, list[int]] = {}
 _VOLATILITIES: dict[str, Volatility | None] = {}            # by name; None: its overloads differ
 CACHED_RESOLUTIONS = 4096
-_Key = tuple[str, tuple[Type, ...], tuple[bool, ...]]
+_Key = tuple[str, tuple[Type, ...], tuple[bool, ...], tuple[str, ...]]
 _RESOLUTIONS: Bounded[_Key, tuple[Sequence[Overload] | None, int, Resolved | None]] = Bounded(CACHED_RESOLUTIONS)
 
 
@@ -178,7 +178,7 @@ def resolve(name: str, types: Sequence[Type], *, untyped: Sequence[bool] | None 
     text parameter, which takes the type that the overload needs. UndefinedFunction: no overload fits."""
     free = tuple(untyped) if untyped is not None else tuple(type_.kind is Kind.NULL for type_ in types)
     candidates = overloads(name)
-    key = (name, tuple(types), free)
+    key = (name, tuple(types), free, tuple([type_.aliases for type_ in types]))
     # the cached result holds as long as no overload has been added since
     cached_candidates, count, resolved = _RESOLUTIONS.get(key, (None, 0, None))
     if cached_candidates is candidates and count == len(candidates) and resolved is not None:

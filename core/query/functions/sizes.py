@@ -8,12 +8,11 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.core.catalog.system import objects as o
+from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.pattern import pattern
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import InvalidParameterValue
-from phantomdb.core.query.functions import catalog
 from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.registry import Like, Volatility
 from phantomdb.core.values import BIGINT, INT, NUMERIC, TEXT, Type
@@ -36,19 +35,24 @@ def _bytes(table: Table) -> tuple[int, int]:
 
 def _measured(choose: Callable[[int, int], int]) -> Callable[[int], int | None]:
     def python(oid: int) -> int | None:
-        entry = catalog._relation(oid)
-        return choose(*_bytes(entry)) if isinstance(entry, Table) else None if entry is None else 0
+        entry = lookup.relation(oid)
+        if isinstance(entry, Table):
+            return choose(*_bytes(entry))
+        if entry is None and (index := lookup.directory().indexes.get(oid)) is not None:
+            table = lookup.catalog().get(index.table.id)     # the rows themselves are the index of the primary key
+            return choose(_bytes(table)[1] // len(table.indexes), 0) if isinstance(table,
+                                                                                   Table) and index.index.id else 0
+        return None if entry is None else 0
     return python
 
 
 def _of_name(python: Callable[[int], int | None]) -> Callable[[str], int | None]:
-    return lambda name: python(catalog._regclass(name))
+    return lambda name: python(lookup.relation_oid(name))
 
 
 def _database(_name: Any) -> int:
-    now = context.current()
-    schemas = o.schemas(catalog._catalog(), now.database)
-    return sum(sum(_bytes(table)) for schema in schemas for table in catalog._catalog().tables(schema.id))
+    return sum(sum(_bytes(table)) for schema in lookup.directory().schemas
+               for table in lookup.catalog().tables(schema.id))
 
 
 for _name, _choose, _summary in (

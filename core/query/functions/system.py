@@ -14,8 +14,7 @@ from phantomdb.core.query import context
 from phantomdb.core.query.errors import FeatureNotSupported, InvalidParameterValue, RaisedException, UndefinedObject
 from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.registry import Like, Volatility
-from phantomdb.core.query.values import coercion
-from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, TEXT, TIMESTAMPTZ, UUID_TYPE, Kind, Type, array
+from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NAME, TEXT, TIMESTAMPTZ, UUID_TYPE, Kind, Type, array
 from phantomdb.core.version import __version__
 
 _STARTED = datetime.datetime.now(datetime.UTC)
@@ -50,9 +49,9 @@ for _name in ("current_user", "user", "current_role"):
 _session("session_user", TEXT, lambda: context.current().session_user or context.current().user,
          "the user who logged in")
 for _name in ("current_database", "current_catalog"):
-    _session(_name, TEXT, lambda: context.current().database, "the database")
-_session("current_schema", TEXT, _first_schema, "the schema in which new objects are created")
-_session("current_schemas", array(TEXT), _schemas, "the schemas searched", (BOOL,))
+    _session(_name, NAME, lambda: context.current().database, "the database")
+_session("current_schema", NAME, _first_schema, "the schema in which new objects are created")
+_session("current_schemas", array(NAME), _schemas, "the schemas searched", (BOOL,))
 _session("version", TEXT, _version, "the version, in PostgreSQL's form")
 _session("pg_postmaster_start_time", TIMESTAMPTZ, lambda: _STARTED,
          "the time at which this process began to run statements")
@@ -79,18 +78,17 @@ scalar("raise exception", (TEXT,), TEXT, _raise, None, "RAISE in a function", vo
 
 def _type_name(type_: Type) -> str:
     """The type's name without declared precision or length."""
-    if type_.kind is Kind.TEXT and type_.is_padded:
-        return "character"
-    if type_.kind is Kind.TEXT and type_.length is not None and not type_.form:
-        return "character varying"
-    return str(coercion.without_parameters(type_))
+    from phantomdb.core.catalog.system.types import ANY_OID, type_row
+    row = type_row(type_)
+    return str(type_) if row.oid == ANY_OID else row.shown
 
 
 def _typeof(types: Sequence[Type], _value: Any) -> str:
     return _type_name(types[0])
 
 
-scalar("pg_typeof", (Like.ANY,), TEXT, _typeof, lambda _arguments, types, _result: f"'{_type_name(types[0])}'",
+scalar("pg_typeof", (Like.ANY,), Type(Kind.TEXT, alias="regtype"), _typeof,
+       lambda _arguments, types, _result: f"'{_type_name(types[0])}'",
        "the name of the argument's type", is_strict=False, takes_types=True)
 
 

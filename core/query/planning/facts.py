@@ -24,7 +24,7 @@ CONTEXT = 16                             # it depends on the time, a setting or 
 FIELD = 32                               # a field of a document
 PARAMETER = 64
 ELSEWHERE = 128  # it reads rows other than current ones of tables: generated, of the catalog, of the past
-RECORD = 256                             # only the row executor has it: stored records, calls of users' functions
+RECORD = 256                             # it is for the row executor: stored records, users' functions, the catalog
 ROUTINE = 512                            # it calls a function that a user has defined
 WRITES = 1024                            # ... which may change rows
 
@@ -186,7 +186,7 @@ def _of_parts(part: Any) -> Facts:
     return Facts(frozenset(columns), traits)
 
 
-_TRAITS = {plan.VirtualTable: ELSEWHERE, plan.TableFunction: ELSEWHERE}
+_TRAITS = {plan.VirtualTable: ELSEWHERE | RECORD, plan.TableFunction: ELSEWHERE}
 _RULES: dict[type, Callable[[Any], Facts]] = {
     plan.Literal: _of_literal, plan.Column: _of_column, plan.Call: _of_call, plan.Cast: _of_cast,
     plan.Field: _of_field, plan.Parameter: lambda _: _OF_PARAMETER, plan.Subquery: _of_subquery,

@@ -30,7 +30,7 @@ from phantomdb.core.query.plan import (
 from phantomdb.core.query.planning.rewrite import chain
 from phantomdb.core.query.values import coercion
 from phantomdb.core.query.values.ordering import is_plain, sort_key
-from phantomdb.core.values import Kind, Type, Value
+from phantomdb.core.values import OBJECT_NAMES, Kind, Type, Value
 
 MAX_NESTING = 200                    # levels of an expression; a level takes three Python frames while it is compiled
 MAX_CHAIN = 10_000                   # operators in a chain; each uses some of the C stack while it runs
@@ -311,7 +311,7 @@ _OF_THE_TIME = frozenset({"now", "transaction_timestamp", "current_timestamp", "
 def is_immutable_cast(source: Type, target: Type) -> bool:
     """Whether a cast always gives the same result. It does not if it depends on the time zone, or reads a text that may
     be "now"."""
-    if (_element(target).form in ("timetz", "regclass") or source.form == "regclass") and source != target:
+    if (_element(target).form in ("timetz", *OBJECT_NAMES) or source.form in OBJECT_NAMES) and source != target:
         return False
     kinds = [_element(source).kind, _element(target).kind]
     if kinds[0] is Kind.TEXT and kinds[1] in _MOMENTS:

@@ -200,7 +200,7 @@ class _Preparer:
             case plan.TableFunction():
                 from phantomdb.core.query.rows import functions
                 return functions.table_function(self, node)
-            case plan.VirtualTable() if facts(self.query.plan).traits & RECORD:
+            case plan.VirtualTable():
                 from phantomdb.core.query.rows import functions
                 return functions.virtual_table(self, node)
             case plan.RowsByKey():

@@ -60,7 +60,7 @@ def table_function(preparer: Preparer, node: plan.TableFunction) -> PhysicalNode
 
 
 def virtual_table(preparer: Preparer, node: plan.VirtualTable) -> PhysicalNode:
-    """A table of pg_catalog or information_schema, in a query that the vector executor cannot run."""
+    """A table of pg_catalog or information_schema."""
     from phantomdb.core.catalog import system
     schema, _, name = node.name.rpartition(".")
     table, columns = system.find(schema, name), tuple([item.column for item in node.columns])
@@ -72,13 +72,14 @@ def virtual_table(preparer: Preparer, node: plan.VirtualTable) -> PhysicalNode:
         def call(_frame: Sequence[Any]) -> Any:
             if key not in evaluation.kept:
                 fields = partial(preparer.engine.fields.columns, rows=evaluation.rows)
-                rows = table.rows(system.VirtualContext(preparer.catalog, context.current().database, columns=fields))
-                evaluation.kept[key] = [tuple([row[item.stored] for item in node.columns]) for row in rows]
+                evaluation.kept[key] = list(table.rows(
+                    system.VirtualContext(preparer.catalog, context.current().database, columns=fields),
+                    [item.stored for item in node.columns]))
             return evaluation.kept[key]
 
         return FunctionRows(call, assembly.block(columns))
 
-    return PhysicalNode(f"Scan on {node.name}", make, columns, CATALOG_ROWS, ROW_COST * CATALOG_ROWS)
+    return PhysicalNode(f"Catalog Scan on {node.name}", make, columns, CATALOG_ROWS, ROW_COST * CATALOG_ROWS)
 
 
 def _row_count(node: plan.TableFunction) -> float:

@@ -56,7 +56,7 @@ def decoded(data: bytes, encoding: str = "utf-8") -> str:
 
 def shown_oid(type_: Type) -> int:
     """The id under which values of a type travel. Those of `any` and of no type travel as text."""
-    return type_oid(shown_type(type_ if type_.element is None else array(_innermost(type_))))
+    return type_oid(shown_type(type_))
 
 
 def shown_type(type_: Type) -> Type:

@@ -16,6 +16,7 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.pattern import pattern
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import (
@@ -31,6 +32,7 @@ from phantomdb.core.query.values.json import read_json, text_of_json_string, wri
 from phantomdb.core.query.values.records import malformed, read_record, write_record
 from phantomdb.core.values import (
     TEXT,
+    VECTORS,
     Composite,
     Enumeration,
     Interval,
@@ -81,7 +83,8 @@ def caster(source: Type, target: Type, is_explicit: bool = False) -> Caster:
     if source.kind is Kind.TEXT and target.kind is Kind.TEXT:
         return _optional(_text_caster(source, target, is_explicit))
     if target.kind is Kind.TEXT:
-        write, fit = writer(source), _text_caster(TEXT, target, is_explicit)
+        # the cache does not tell aliases apart
+        write, fit = writer(replace(source, alias="")), _text_caster(TEXT, target, is_explicit)
         return lambda value: None if value is None else fit(write(value))
     if source.kind is Kind.TEXT:
         return _optional(reader(target))
@@ -223,7 +226,8 @@ _WRITERS: dict[Kind, Callable[[Type], Callable[[Any], str]]] = {
     Kind.INTERVAL: lambda _: str,
     Kind.UUID: lambda _: str,
     Kind.JSON: lambda _: write_json,
-    Kind.ARRAY: lambda source: lambda value: write_array(value, source, writer),
+    Kind.ARRAY: lambda source: (lambda value: " ".join(map(str, value))) if source.alias in VECTORS else (
+        lambda value: write_array(value, source, writer)),
     Kind.ANY: lambda _: lambda value: to_text(value, type_of(value)),
     Kind.NULL: lambda _: _same,
     **dict.fromkeys((type_.kind for type_ in DOCUMENT_TYPES.values()), lambda _: text_of_json_string),

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Sequence
 from enum import IntEnum
 
 from phantomdb.core.values import (
-    DOUBLE, MAX_DECIMAL_PRECISION, NULL, NUMERIC, REAL, TEXT, Kind, Type, array, decimal, record,
+    DOUBLE, MAX_DECIMAL_PRECISION, NULL, NUMERIC, OBJECT_NAMES, OID, REAL, TEXT, Kind, Type, array, decimal, record,
 )
 
 __all__ = ["NUMERIC", "TEXT", "Context", "can_cast", "category", "common_type", "compared_type", "distance",
@@ -56,9 +56,10 @@ _PREFERRED = (Kind.BOOL, Kind.TEXT, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.ANY)
 _FORMS: dict[tuple[Kind | str, Kind | str], Context] = {
     ("bit", "varbit"): I, ("varbit", "bit"): I, (Kind.INT, "bit"): E, ("bit", Kind.INT): E,
     (Kind.TIME, "timetz"): I, (Kind.TIMESTAMPTZ, "timetz"): A, ("timetz", Kind.TIME): A,
-    ("regclass", Kind.INT): I, (Kind.INT, "regclass"): A, ("cidr", "inet"): I, ("inet", "cidr"): A}
+    ("cidr", "inet"): I, ("inet", "cidr"): A, ("regproc", "regprocedure"): I, ("regprocedure", "regproc"): I,
+    **{(form, Kind.INT): I for form in OBJECT_NAMES}, **{(Kind.INT, form): A for form in OBJECT_NAMES}}
 _FORM_CATEGORIES = {"timetz": "moment", "inet": "network", "cidr": "network", "macaddr": "macaddr",
-                    "record": "record", "regclass": "number"}
+                    "record": "record", **dict.fromkeys(OBJECT_NAMES, "number")}
 
 
 def category(type_: Type) -> str:
@@ -132,7 +133,7 @@ def without_parameters(type_: Type) -> Type:
         return array(without_parameters(type_.element))
     if type_.precision is None and type_.length is None:
         return type_
-    return Type(type_.kind, is_padded=type_.is_padded, form=type_.form)
+    return Type(type_.kind, is_padded=type_.is_padded, form=type_.form, alias=type_.alias)
 
 
 def without_length(type_: Type) -> Type:
@@ -172,7 +173,7 @@ def common_type(types: Iterable[Type]) -> Type | None:
         if type_.kind is Kind.NULL:
             continue
         if common is None or common == type_:
-            common = type_
+            common = type_ if common is None or common.alias else common     # an alias stays if all have one
         elif (common := _meet(common, type_)) is None:
             return None
     return TEXT if common is None and not is_empty else common
@@ -201,7 +202,9 @@ def _meet(a: Type, b: Type) -> Type | None:
         element = _meet(a.element, b.element)
         return None if element is None else array(element)
     if category(a) != category(b):
-        return None
+        return TEXT if a.kind is b.kind and {a.form, b.form} <= {"", *OBJECT_NAMES} else None
+    if Kind.INT in (a.kind, b.kind) and (a.form or b.form):
+        return OID
     if a.composite is not None and b.composite is not None and not a.composite.id:
         if b.composite.id or len(a.composite.types) != len(b.composite.types):
             return b if can_cast(a, b, I) else TEXT

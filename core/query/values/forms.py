@@ -19,7 +19,7 @@ from phantomdb.core.query.errors import (
 )
 from phantomdb.core.query.values import moments
 from phantomdb.core.query.values.addresses import ADDRESSES, interface_of, network_text
-from phantomdb.core.values import BIGINT, BIT, REGCLASS, TEXT, VARBIT, Kind, Type
+from phantomdb.core.values import BIGINT, BIT, OBJECT_NAMES, TEXT, VARBIT, Kind, Type
 
 _BITS = (BIT.form, VARBIT.form)
 _EARLIEST = 1 << 37                      # microseconds, more than the offset of any zone
@@ -29,8 +29,8 @@ _EASTMOST = 1 << _ZONE_BITS - 1          # seconds
 
 def form_caster(source: Type, target: Type, is_explicit: bool) -> Callable[[Any], Any]:
     """The conversion where `source` or `target` has a form; the value is not None. CannotCoerce: there is none."""
-    if REGCLASS in (source, target):
-        return _relation_caster(source, target)
+    if source.form in OBJECT_NAMES or target.form in OBJECT_NAMES:
+        return _name_caster(source, target)
     if target.form in ADDRESSES:
         if source.form and target.form == "cidr":
             return lambda text: network_text(interface_of(text))
@@ -55,11 +55,14 @@ def form_caster(source: Type, target: Type, is_explicit: bool) -> Callable[[Any]
     raise CannotCoerce(f"cannot cast type {source} to {target}")
 
 
-def _relation_caster(source: Type, target: Type) -> Callable[[Any], Any]:
-    """Between the names and the ids of relations, which the functions of the catalog look up."""
+def _name_caster(source: Type, target: Type) -> Callable[[Any], Any]:
+    """Between the names and the oids of objects, which the functions of the catalog look up."""
     from phantomdb.core.query.functions.registry import resolve
-    id_of, name_of = (resolve("regclass", [type_]).overload.python for type_ in (TEXT, BIGINT))
-    return id_of if target != REGCLASS else name_of if source.kind is Kind.INT else lambda text: name_of(id_of(text))
+    oid_of = int if source.kind is Kind.INT else resolve(source.form or target.form, [TEXT]).overload.python
+    if not target.form:
+        return oid_of
+    name_of = resolve(target.form, [BIGINT]).overload.python
+    return lambda value: name_of(oid_of(value))
 
 
 # -------------------------------------------------------------------- bit strings

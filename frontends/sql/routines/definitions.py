@@ -103,7 +103,8 @@ def _with_parameters(work: Work, function: Function, node: Node) -> Function:
                 raise InvalidFunctionDefinition("VARIADIC parameter must be an array, and the last input parameter")
             default = None
             if "defexpr" in body:
-                default = x.default(work.queries, Written(body["defexpr"], ""), type_, name, x.Columns("", ()))
+                default = x.default(work.queries, Written.behind_word(work.statement, body["defexpr"]), type_, name,
+                                    x.Columns("", ()))
             elif passed and passed[-1].default is not None:
                 raise InvalidFunctionDefinition("input parameters after one with a default value must also have "
                                                 "defaults")
@@ -161,7 +162,7 @@ def _create(catalog: Catalog, work: Work, function: Function, may_replace: bool)
         change = Change(catalog.with_object(function), created=function.id)
     elif may_replace:
         _require_same_use(old, function, catalog)
-        function = replace(function, id=old.id)
+        function = replace(function, comment=old.comment, id=old.id)
         change = with_replaced(work, catalog, function)
     else:
         raise DuplicateFunction(f'function "{function.name}" already exists with same argument types')

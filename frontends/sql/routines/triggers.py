@@ -59,7 +59,7 @@ def _condition(work: Work, table: Table, node: Node, for_statement: bool) -> Sto
     columns = x.Columns(table.name, ())
     columns.scope = Scope([Relation("new", list(new), table=table.id), Relation("old", list(old), table=table.id),
                            Relation("", [("tg_op", plan.Column(TEXT, OPERATION, "tg_op"))])])
-    condition = x.condition(work.queries, Written(node, ""), columns, x.WHEN)
+    condition = x.condition(work.queries, Written.enclosed(work.statement, node), columns, x.WHEN)
     if for_statement and columns_of(condition) - {OPERATION}:
         raise InvalidObjectDefinition("statement trigger's WHEN condition cannot reference column values")
     return condition

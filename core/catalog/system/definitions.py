@@ -1,0 +1,177 @@
+"""Definitions of indexes, constraints, triggers, views and partitions as text, as pg_get_indexdef() and its like return
+them. routines.py has those of functions."""
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import (
+    Action, Bound, Check, Column, ForeignKey, Index, IndexColumn, Partitioning, StoredExpression, Table, Trigger, View,
+)
+from phantomdb.core.catalog.partitions.tree import partition_of
+from phantomdb.core.catalog.system import lookup
+from phantomdb.core.catalog.system.expressions import expression_text, next_value_text, string_text, value_text
+from phantomdb.core.catalog.system.objects import Constraint, has_default
+from phantomdb.core.query import context, plan
+from phantomdb.core.query.functions.quoting import quote_ident
+from phantomdb.core.values import Interval
+
+
+def default_text(catalog: Catalog, table: Table, column: Column, *, is_pretty: bool = False) -> str | None:
+    """The default of a column, or what it is generated from."""
+    if not has_default(catalog, column):
+        return None
+    if (stored := column.generated or column.default) is not None:
+        return expression_text(catalog, table, stored, is_pretty=is_pretty)
+    return next_value_text(catalog, catalog.sequence(column.sequence or 0))
+
+
+def expressions_of(table: Table) -> Iterator[StoredExpression]:
+    """All that the system tables show of a table."""
+    found = [*(column.generated or column.default for column in table.columns),
+             *(check.condition for check in table.own_checks), *(index.predicate for index in table.indexes),
+             *(part.expression for index in table.indexes for part in index.columns)]
+    return (stored for stored in found if stored is not None)
+
+
+def _names(table: Table, columns: Sequence[int]) -> str:
+    return ", ".join(quote_ident(table.column_by_id(number).name) for number in columns)
+
+
+def _relation(catalog: Catalog, table: Table, is_pretty: bool) -> str:
+    return lookup.name_of(catalog, table) if is_pretty else lookup.with_schema(catalog, table.schema, table.name)
+
+
+# -------------------------------------------------------------------- indexes
+
+def index_definition(catalog: Catalog, table: Table, index: Index, *, is_pretty: bool = False) -> str:
+    parts = ", ".join(index_part(catalog, table, part, is_pretty=is_pretty) + _ordering(part) for part in index.columns)
+    text = (f"CREATE {'UNIQUE ' * index.is_unique}INDEX {quote_ident(index.name)} ON "
+            f"{'ONLY ' * (table.partitioning is not None)}{_relation(catalog, table, is_pretty)} "
+            f"USING {index.method} ({parts})")
+    if index.included:
+        text += f" INCLUDE ({_names(table, index.included)})"
+    if index.is_unique and not index.nulls_distinct:
+        text += " NULLS NOT DISTINCT"
+    if parameters := index_parameters(index):
+        shown = [f"{name} = {value}".removesuffix(" = true") for name, value in parameters.items()]
+        text += f" WITH ({', '.join(shown)})"
+    if (predicate := predicate_of(index)) is not None:
+        text += f" WHERE {expression_text(catalog, table, predicate, is_pretty=is_pretty)}"
+    return text
+
+
+def predicate_of(index: Index) -> StoredExpression | None:
+    """As declared: an index of a method that finds parts of values has no entries, by a predicate of its own."""
+    predicate = index.predicate
+    return None if predicate is not None and index.method != "btree" and predicate.bound == plan.FALSE else predicate
+
+
+def index_parameters(index: Index) -> dict[str, str]:
+    """The parameters after WITH, in SQL's form."""
+    parameters = {} if index.ttl_s is None else {"expire_after": f"'{_span(index.ttl_s)}'"}
+    return parameters | ({"multi_key": "true"} if index.is_multi_key and index.method == "btree" else {})
+
+
+def _span(seconds: float) -> Interval:
+    days, rest = divmod(seconds, 86400)
+    return Interval(0, int(days), round(rest * 1e6))
+
+
+def index_part(catalog: Catalog, table: Table, part: IndexColumn, *, is_pretty: bool = False) -> str:
+    """A column, a path with dots, or an expression."""
+    if part.expression is not None:
+        return _key(catalog, table, part.expression, is_pretty)
+    names = [table.column_by_id(part.column or 0).name, *map(str, part.path)]
+    return ".".join(map(quote_ident, names[1:] if table.is_flexible and part.path else names))
+
+
+def _key(catalog: Catalog, table: Table, stored: StoredExpression, is_pretty: bool) -> str:
+    """An expression stands in parentheses, unless it is a column or a call."""
+    text, bound = expression_text(catalog, table, stored, is_pretty=is_pretty), stored.with_calls or stored.bound
+    name = text.partition("(")[0].replace('"', "").rpartition(".")[2].lower()
+    is_call = isinstance(bound, plan.Call) and (name == bound.name or plan.called_routine(bound) is not None)
+    return text if is_call or isinstance(bound, plan.Column) else f"({text})"
+
+
+def _ordering(part: IndexColumn) -> str:
+    text = f" {part.operator_class}" * bool(part.operator_class) + " DESC" * part.is_descending
+    if part.nulls_first is not part.is_descending:
+        text += " NULLS FIRST" if part.nulls_first else " NULLS LAST"
+    return text
+
+
+# -------------------------------------------------------------------- constraints, triggers, views
+
+def constraint_definition(catalog: Catalog, constraint: Constraint, *, is_pretty: bool = False) -> str:
+    owner, item = constraint.owner, constraint.definition
+    if isinstance(item, Check):
+        text = f"CHECK ({expression_text(catalog, owner, item.condition, is_pretty=is_pretty)})"
+        return text + " NOT VALID" * (not item.is_valid)
+    assert isinstance(owner, Table)
+    columns, timing = _names(owner, constraint.columns), " DEFERRABLE" * item.is_deferrable + (
+        " INITIALLY DEFERRED" * item.is_deferred)
+    if not isinstance(item, ForeignKey):
+        word = "PRIMARY KEY" if item.is_primary else "UNIQUE" + " NULLS NOT DISTINCT" * (not item.nulls_distinct)
+        included = f" INCLUDE ({_names(owner, item.included)})" if item.included else ""
+        return f"{word} ({columns}){included}{timing}"
+    target = catalog.table(item.target)
+    referenced = f"{lookup.name_of(catalog, target)}({_names(target, item.target_columns)})"
+    text = f"FOREIGN KEY ({columns}) REFERENCES {referenced}"
+    for event, action in (("UPDATE", item.on_update), ("DELETE", item.on_delete)):
+        text += f" ON {event} {action.value.upper()}" * (action is not Action.NO_ACTION)
+    return text + timing + " NOT VALID" * (not item.is_valid)
+
+
+def trigger_definition(catalog: Catalog, table: Table, trigger: Trigger, *, is_pretty: bool = False) -> str:
+    update = f"UPDATE OF {_names(table, trigger.columns)}" if trigger.columns else "UPDATE"
+    events = {"INSERT": trigger.on_insert, "DELETE": trigger.on_delete, update: trigger.on_update,
+              "TRUNCATE": trigger.on_truncate}
+    condition = trigger_condition(catalog, table, trigger, is_pretty=is_pretty)
+    return (f"CREATE TRIGGER {quote_ident(trigger.name)} {'AFTER' if trigger.is_after else 'BEFORE'} "
+            f"{' OR '.join(event for event, is_meant in events.items() if is_meant)} "
+            f"ON {_relation(catalog, table, is_pretty)} FOR EACH {'STATEMENT' if trigger.for_statement else 'ROW'} "
+            f"{'' if condition is None else f'WHEN ({condition}) '}{trigger_action(catalog, trigger)}")
+
+
+def trigger_condition(catalog: Catalog, table: Table, trigger: Trigger, *, is_pretty: bool = False) -> str | None:
+    if trigger.condition is None:
+        return None
+    return expression_text(catalog, table, trigger.condition, is_pretty=is_pretty, is_of_trigger=True)
+
+
+def trigger_action(catalog: Catalog, trigger: Trigger) -> str:
+    return (f"EXECUTE FUNCTION {lookup.name_of(catalog, catalog.objects[trigger.function])}"
+            f"({', '.join(map(string_text, trigger.arguments))})")
+
+
+def view_definition(view: View) -> str:
+    """The query as it was written, but with the names that hold now."""
+    configuration = context.current().configuration
+    return f" {view.text if configuration is None else configuration.resolved(view)};"
+
+
+# -------------------------------------------------------------------- partitions
+
+def partition_key(catalog: Catalog, table: Table, partitioning: Partitioning) -> str:
+    parts = ", ".join(_key(catalog, table, stored, False) for stored in partitioning.key)
+    return f"{partitioning.strategy.upper()} ({parts})"
+
+
+def partition_bound(bound: Bound) -> str:
+    def listed(values: Sequence[plan.Expression | str]) -> str:
+        return ", ".join(value_text(value) if isinstance(value, plan.Literal) else str(value) for value in values)
+
+    if bound.modulus:
+        return f"FOR VALUES WITH (modulus {bound.modulus}, remainder {bound.remainder})"
+    if bound.low:
+        return f"FOR VALUES FROM ({listed(bound.low)}) TO ({listed(bound.high)})"
+    return f"FOR VALUES IN ({listed(bound.listed)})" if bound.listed else "DEFAULT"
+
+
+def partition_condition(catalog: Catalog, table: Table, condition: plan.Expression) -> str | None:
+    """None: the partition takes all rows. The text for a hash is its bound."""
+    partition = partition_of(catalog, table.id)
+    if condition == plan.TRUE or partition is None:
+        return None
+    return expression_text(catalog, table, StoredExpression(string_text(partition_bound(partition.bound)), condition))

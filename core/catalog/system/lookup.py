@@ -1,0 +1,181 @@
+"""Between names and oids, in the catalog and the search path of the running statement."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from phantomdb.core.catalog.catalog import Catalog, Relation
+from phantomdb.core.catalog.objects import (
+    CatalogObject, Database, Function, RoleDefinition, Schema, Sequence, Table, View,
+)
+from phantomdb.core.catalog.system import objects, oids
+from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of, oid
+from phantomdb.core.catalog.system.types import (
+    TYPES, UserType, format_type, oid_of_name, type_modifier, type_oid,
+)
+from phantomdb.core.query import context
+from phantomdb.core.query.errors import FeatureNotSupported, UndefinedObject, UndefinedSchema, UndefinedTable
+from phantomdb.core.query.functions.quoting import parse_ident, quote_ident
+from phantomdb.core.values import Type
+
+
+def catalog() -> Catalog:
+    current = context.current().catalog
+    if not isinstance(current, Catalog):
+        raise FeatureNotSupported("there is no catalog outside of a database")
+    return current
+
+
+def directory() -> objects.Directory:
+    return objects.directory(catalog(), context.current().database)
+
+
+def path(of: Catalog, schemas: list[str] | None = None) -> list[int]:
+    """The ids of the schemas of these names, or of the search path."""
+    now = context.current()
+    database = of.database(now.database)
+    found = (database and of.schema(database.id, name) for name in schemas or now.search_path)
+    return [schema.id for schema in found if schema]
+
+
+def is_visible(of: Catalog, schema: int, name: str) -> bool:
+    """Whether the name alone finds the object."""
+    for other in path(of):
+        if other == schema or of.is_taken(other, name):
+            return other == schema
+    return False
+
+
+def with_schema(of: Catalog, schema: int, name: str) -> str:
+    return f"{quote_ident(of.schema_by_id(schema).name)}.{quote_ident(name)}"
+
+
+def shortest(of: Catalog, schema: int, name: str) -> str:
+    """The name in SQL, with its schema unless the search path finds it."""
+    return quote_ident(name) if is_visible(of, schema, name) else with_schema(of, schema, name)
+
+
+def name_of(of: Catalog, item: CatalogObject) -> str:
+    return quote_ident(item.name) if isinstance(item, Database | Schema | RoleDefinition) else shortest(
+        of, item.schema, item.name)
+
+
+# -------------------------------------------------------------------- relations
+
+def relation(number: int) -> Relation | None:
+    item = catalog().get(id_of(number))
+    return item if isinstance(item, Table | View | Sequence) else None
+
+
+def _system_relations() -> Iterator[tuple[int, str]]:
+    from phantomdb.core.catalog.system import all_tables
+    return ((table.oid, name) for name, table in all_tables().items())
+
+
+def find_relation(text: str) -> int | None:
+    """The oid of a relation, an index or a system table; a number is an oid already."""
+    if text.strip().isdecimal():
+        return int(text)
+    *schemas, name = parse_ident(text)
+    if schemas[-1:] in ([], ["pg_catalog"]) and name in oids.SYSTEM_TABLES:
+        return oids.SYSTEM_TABLES[name]
+    of = catalog()
+    where = path(of, schemas[-1:])
+    if (item := of.find(where, name) or of.find_composite(where, name)) is not None:
+        return oid(item.id)
+    for schema in where:
+        for entry in directory().indexes.values():
+            if entry.index.name == name and entry.table.schema == schema:
+                return entry.oid
+    whole = f"{schemas[-1] if schemas else 'pg_catalog'}.{name}"
+    return next((number for number, other in _system_relations() if other == whole), None)
+
+
+def relation_oid(text: str) -> int:
+    """UndefinedTable."""
+    number = 0 if text == "-" else find_relation(text)
+    if number is None:
+        raise UndefinedTable(f'relation "{".".join(parse_ident(text))}" does not exist')
+    return number
+
+
+def relation_name(number: int) -> str:
+    """The name of a relation or index; the number if there is none."""
+    of = catalog()
+    if (item := relation(number) or of.composite(id_of(number))) is not None:
+        return name_of(of, item)
+    if (entry := directory().indexes.get(number)) is not None:
+        return shortest(of, entry.table.schema, entry.index.name)
+    return next((name.removeprefix("pg_catalog.") for other, name in _system_relations() if other == number),
+                str(number) if number else "-")
+
+
+# -------------------------------------------------------------------- schemas and types
+
+def find_schema(text: str) -> int | None:
+    if text.strip().isdecimal():
+        return int(text)
+    name = parse_ident(text)[-1]
+    return oids.SYSTEM_SCHEMAS.get(name) or next(map(oid, path(catalog(), [name])), None)
+
+
+def schema_oid(text: str) -> int:
+    """UndefinedSchema."""
+    if (number := find_schema(text)) is None:
+        raise UndefinedSchema(f'schema "{parse_ident(text)[-1]}" does not exist')
+    return number
+
+
+def schema_name(number: int) -> str:
+    if isinstance(schema := catalog().get(id_of(number)), Schema):
+        return quote_ident(schema.name)
+    return next((name for name, other in oids.SYSTEM_SCHEMAS.items() if other == number), str(number))
+
+
+def user_type(of: Catalog, number: int) -> UserType | None:
+    """The type with this oid, or the type of the elements if it is that of an array."""
+    item = of.get(id_of(number, TYPE) or id_of(number, ARRAY))
+    return item if isinstance(item, UserType) else None
+
+
+def find_type(text: str) -> int | None:
+    if text.strip().isdecimal():
+        return int(text)
+    if (number := oid_of_name(text)) is not None:
+        return number
+    *schemas, name = parse_ident(text.strip().removesuffix("[]"))
+    of = catalog()
+    where = path(of, schemas[-1:])
+    for plain, part in ((name, ARRAY if text.strip().endswith("[]") else TYPE), (name.removeprefix("_"), ARRAY)):
+        if item := of.find_enumeration(where, plain) or of.find_domain(where, plain) or of.find_composite(where, plain):
+            return oid(item.id, part)
+    return None
+
+
+def oid_of_type(text: str) -> int:
+    """UndefinedObject."""
+    if (number := 0 if text == "-" else find_type(text)) is None:
+        raise UndefinedObject(f'type "{text}" does not exist')
+    return number
+
+
+def type_name(of: Catalog, number: int, modifier: int | None = None) -> str:
+    """PostgreSQL's format_type()."""
+    item = None if number in TYPES else user_type(of, number)
+    if item is None:
+        return format_type(number, modifier) or ""
+    return name_of(of, item) + "[]" * bool(id_of(number, ARRAY))
+
+
+def declared_oid(type_: Type, domain: int | None) -> int:
+    """The type of a column or parameter, which may be a domain."""
+    return type_oid(type_) if domain is None else oid(domain, TYPE)
+
+
+def type_text(of: Catalog, type_: Type, domain: int | None = None, *, is_sized: bool = True) -> str:
+    """`is_sized`: with its length or precision."""
+    return type_name(of, declared_oid(type_, domain), type_modifier(type_) if is_sized else -1)
+
+
+def function(number: int) -> Function | None:
+    item = catalog().get(id_of(number))
+    return item if isinstance(item, Function) else None

@@ -1,0 +1,191 @@
+"""pg_catalog: what depends on what, by which pg_dump orders its statements, and comments."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import lru_cache
+
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import index_columns_of, parts, uses_column
+from phantomdb.core.catalog.objects import Domain, ForeignKey, Function, Sequence, Table, View
+from phantomdb.core.catalog.system import oids, routines
+from phantomdb.core.catalog.system.extensions import EXTENSIONS
+from phantomdb.core.catalog.system.lookup import declared_oid
+from phantomdb.core.catalog.system.objects import Directory
+from phantomdb.core.catalog.system.oids import ARRAY, TYPE, oid
+from phantomdb.core.catalog.system.pg_database import installed
+from phantomdb.core.catalog.system.table import Row, VirtualContext, table
+from phantomdb.core.catalog.system.types import UserType
+from phantomdb.core.query import plan
+from phantomdb.core.values import Composite, Enumeration
+
+Address = tuple[int, int, int]           # system table, oid, column
+Dependency = tuple[Address, Address, str]                    # what depends, on what, and pg_depend.deptype
+
+
+def address(system_table: str, number: int, column: int = 0) -> Address:
+    return oids.SYSTEM_TABLES[f"pg_{system_table}"], number, column
+
+
+def _relation(number: int, column: int = 0) -> Address:
+    return address("class", oid(number), column)
+
+
+def used_by(catalog: Catalog, value: object) -> set[Address]:
+    """The functions, types and tables in expressions or plans."""
+    used = set()
+    for part in parts(value):
+        if (function := plan.called_routine(part)) is not None:
+            used.add(address("proc", oid(function)))
+        elif isinstance(part, Enumeration | Composite) and catalog.get(part.id) is not None:
+            used.add(address("type", oid(part.id, TYPE)))
+        elif isinstance(part, plan.Scan):
+            used.add(_relation(part.table))
+    return used
+
+
+def _on_types(own: Address, types: list[int]) -> Iterator[Dependency]:
+    return ((own, address("type", number), "n") for number in set(types) if number >= oids.FIRST)
+
+
+def _of_objects(directory: Directory) -> Iterator[Dependency]:
+    catalog = directory.catalog
+    for schema, item in directory.members:
+        is_relation = isinstance(item, Table | View | Sequence)
+        own = _relation(item.id) if is_relation else address("proc", oid(item.id)) if isinstance(
+            item, Function) else address("type", oid(item.id, TYPE))
+        yield own, address("namespace", oid(schema.id)), "n"
+        if isinstance(item, UserType):
+            yield address("type", oid(item.id, ARRAY)), address("type", oid(item.id, TYPE)), "i"
+            if is_relation:
+                yield address("type", oid(item.id, TYPE)), own, "i"
+        if isinstance(item, Table):
+            for column in item.columns:
+                yield from _on_types(_relation(item.id, column.id), [declared_oid(column.type, column.domain)])
+            yield from ((own, used, "n") for used in used_by(catalog, item.partitioning))
+            if (partition := directory.partition(item)) is not None:
+                yield own, _relation(partition.parent), "a"
+        elif isinstance(item, Sequence) and item.owner is not None:
+            is_identity = any(column.sequence == item.id and column.identity
+                              for column in catalog.table(item.owner[0]).columns)
+            yield own, _relation(*item.owner), "i" if is_identity else "a"
+        elif isinstance(item, Function):
+            yield from _on_types(own, [*(part.type for part in routines.parameters(item)), routines.result_oid(item)])
+            yield from ((own, used, "n") for used in used_by(catalog, item.parameters))
+        elif isinstance(item, Domain):
+            yield from ((own, used, "n") for used in used_by(catalog, (item.type, item.default)))
+        elif isinstance(item, Composite):
+            yield _relation(item.id), own, "i"
+            yield from ((own, used, "n") for used in used_by(catalog, item.types))
+        if isinstance(view := item.materialized if isinstance(item, Table) else item, View):
+            yield from _of_view(directory, view)
+
+
+def _of_view(directory: Directory, view: View) -> Iterator[Dependency]:
+    rule, catalog = address("rewrite", oid(view.id)), directory.catalog
+    yield rule, _relation(view.id), "i"
+    used = used_by(catalog, view.query) | set(map(_relation, view.depends_on))
+    for of in map(catalog.get, view.depends_on):
+        if isinstance(of,
+                      Table) and (columns := [column for column in of.columns if uses_column(view, of.id, column.id)]):
+            used = used - {_relation(of.id)} | {_relation(of.id, column.id) for column in columns}
+    if grouped := _grouped_by_key(catalog, view):
+        used |= {address("constraint", item.oid) for item in directory.constraints.values()
+                 if item.kind == "p" and item.owner.id in grouped}
+    yield from ((rule, other, "n") for other in used)
+
+
+def _grouped_by_key(catalog: Catalog, view: View) -> set[int]:
+    """The tables whose primary key, and more of whose columns, the view groups by: it may rely on that key."""
+    nodes = list(parts(view.query))
+    keys = {key.expression.id for node in nodes if isinstance(node, plan.Aggregate) for key in node.keys
+            if isinstance(key.expression, plan.Column)}
+    return {node.table for node in nodes if isinstance(node, plan.Scan)
+            and {item.source
+                 for item in node.columns if item.column.id in keys} > set(catalog.table(node.table).primary_key)}
+
+
+def _of_parts(directory: Directory) -> Iterator[Dependency]:
+    catalog = directory.catalog
+    for number, (of, column) in directory.defaults.items():
+        own = address("attrdef", number)
+        yield own, _relation(of.id, column.id), "i" if column.generated else "a"
+        yield from ((own, used, "n") for used in used_by(catalog, (column.default, column.generated)))
+        if column.sequence is not None:
+            yield own, _relation(column.sequence), "n"
+    for entry in directory.indexes.values():
+        own = address("class", entry.oid)
+        if not entry.index.is_constraint:
+            yield from ((own, _relation(entry.table.id, number), "a")
+                        for number in index_columns_of(entry.index) or (0,))
+        yield from ((own, used, "n") for used in used_by(catalog, entry.index))
+        if entry.parent:
+            yield own, address("class", entry.parent), "P"
+    for constraint in directory.constraints.values():
+        own, owner, item = address("constraint", constraint.oid), constraint.owner, constraint.definition
+        if isinstance(owner, Domain):
+            yield own, address("type", oid(owner.id, TYPE)), "a"
+        else:
+            yield from ((own, _relation(owner.id, number), "a") for number in constraint.columns or (0,))
+        yield from ((own, used, "n") for used in used_by(catalog, item))
+        if isinstance(item, ForeignKey):
+            yield from ((own, _relation(item.target, number), "n") for number in item.target_columns)
+            yield own, address("class", constraint.index), "n"
+        elif constraint.index:
+            yield address("class", constraint.index), own, "i"
+        if constraint.parent and constraint.index:
+            yield own, address("constraint", constraint.parent), "P"
+    for trigger in directory.triggers.values():
+        own = address("trigger", trigger.oid)
+        yield own, _relation(trigger.table.id), "a"
+        yield own, address("proc", oid(trigger.trigger.function)), "n"
+        yield from ((own, used, "n") for used in used_by(catalog, trigger.trigger.condition))
+
+
+@lru_cache(maxsize=1)
+def _dependencies_in(directory: Directory) -> list[Row]:
+    language = address("language", oids.LANGUAGES["plpgsql"]), address("extension", oids.PLPGSQL_EXTENSION), "e"
+    names = ("classid", "objid", "objsubid", "refclassid", "refobjid", "refobjsubid", "deptype")
+    return [dict(zip(names, (*own, *other, kind), strict=True))
+            for own, other, kind in (language, *_of_objects(directory), *_of_parts(directory))]
+
+
+@table("pg_catalog.pg_depend", """classid oid, objid oid, objsubid int, refclassid oid, refobjid oid, refobjsubid int,
+    deptype char""")
+def _dependencies(context: VirtualContext) -> list[Row]:
+    return _dependencies_in(context.directory)
+
+
+# -------------------------------------------------------------------- comments
+
+@lru_cache(maxsize=1)
+def comments(directory: Directory) -> dict[Address, str]:
+    found = {address("namespace", oid(schema.id)): schema.comment
+             or "standard public schema" * (schema.name == "public")
+             for schema in directory.schemas}
+    for _, item in directory.members:
+        own = _relation(item.id) if isinstance(item, Table | View | Sequence) else address("proc", oid(
+            item.id)) if isinstance(item, Function) else address("type", oid(item.id, TYPE))
+        found[own] = item.comment
+        columns = [(column.id, column.comment) for column in item.columns] if isinstance(item, Table) else (
+            item.column_comments if isinstance(item, View) else ())
+        found |= {_relation(item.id, number): text for number, text in columns if text}
+    found |= {address("class", entry.oid): entry.index.comment for entry in directory.indexes.values()
+              if not entry.index.is_constraint and not entry.parent}
+    found |= {address("constraint", item.oid): item.definition.comment for item in directory.constraints.values()
+              if not item.parent}
+    found |= {address("trigger", entry.oid): entry.trigger.comment for entry in directory.triggers.values()
+              if not entry.parent}
+    found |= {address("extension", number): EXTENSIONS[name].summary for name, number in installed(directory).items()}
+    return {key: text for key, text in found.items() if text}
+
+
+@table("pg_catalog.pg_description", "objoid oid, classoid oid, objsubid int, description text")
+def _descriptions(context: VirtualContext) -> Iterator[Row]:
+    for (system_table, number, column), text in comments(context.directory).items():
+        yield {"objoid": number, "classoid": system_table, "objsubid": column, "description": text}
+
+
+@table("pg_catalog.pg_shdescription", "objoid oid, classoid oid=1262, description text")
+def _shared_descriptions(context: VirtualContext) -> Iterator[Row]:
+    return ({"objoid": oid(item.id), "description": item.comment}
+            for item in context.catalog.databases() if item.comment)

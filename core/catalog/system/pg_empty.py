@@ -1,0 +1,72 @@
+"""pg_catalog: tables that are always empty, since nobody can create such objects here. Clients join them."""
+from __future__ import annotations
+
+from phantomdb.core.catalog.system.table import empty
+
+for _name, _definition in {
+    "pg_aggregate": """aggfnoid regproc, aggkind char, aggnumdirectargs smallint, aggtransfn regproc, aggfinalfn
+        regproc, aggcombinefn regproc, aggserialfn regproc, aggdeserialfn regproc, aggmtransfn regproc, aggminvtransfn
+        regproc, aggmfinalfn regproc, aggfinalextra bool, aggmfinalextra bool, aggfinalmodify char, aggmfinalmodify
+        char, aggsortop oid, aggtranstype oid, aggtransspace int, aggmtranstype oid, aggmtransspace int, agginitval
+        text, aggminitval text""",
+    "pg_amop": """oid oid, amopfamily oid, amoplefttype oid, amoprighttype oid, amopstrategy smallint, amoppurpose char,
+        amopopr oid, amopmethod oid, amopsortfamily oid""",
+    "pg_amproc": """oid oid, amprocfamily oid, amproclefttype oid, amprocrighttype oid, amprocnum smallint, amproc
+        regproc""",
+    "pg_auth_members": "roleid oid, member oid, grantor oid, admin_option bool",
+    "pg_cast": "oid oid, castsource oid, casttarget oid, castfunc oid, castcontext char, castmethod char",
+    "pg_conversion": """oid oid, conname name, connamespace oid, conowner oid, conforencoding int, contoencoding int,
+        conproc regproc, condefault bool""",
+    "pg_db_role_setting": "setdatabase oid, setrole oid, setconfig text[]",
+    "pg_default_acl": "oid oid, defaclrole oid, defaclnamespace oid, defaclobjtype char, defaclacl text[]",
+    "pg_event_trigger": """oid oid, evtname name, evtevent name, evtowner oid, evtfoid oid, evtenabled char, evttags
+        text[]""",
+    "pg_foreign_data_wrapper": """oid oid, fdwname name, fdwowner oid, fdwhandler oid, fdwvalidator oid, fdwacl text[],
+        fdwoptions text[]""",
+    "pg_foreign_server": """oid oid, srvname name, srvowner oid, srvfdw oid, srvtype text, srvversion text, srvacl
+        text[], srvoptions text[]""",
+    "pg_foreign_table": "ftrelid oid, ftserver oid, ftoptions text[]",
+    "pg_init_privs": "objoid oid, classoid oid, objsubid int, privtype char, initprivs text[]",
+    "pg_largeobject": "loid oid, pageno int, data bytea",
+    "pg_largeobject_metadata": "oid oid, lomowner oid, lomacl text[]",
+    "pg_operator": """oid oid, oprname name, oprnamespace oid, oprowner oid, oprkind char, oprcanmerge bool, oprcanhash
+        bool, oprleft oid, oprright oid, oprresult oid, oprcom oid, oprnegate oid, oprcode regproc, oprrest regproc,
+        oprjoin regproc""",
+    "pg_opfamily": "oid oid, opfmethod oid, opfname name, opfnamespace oid, opfowner oid",
+    "pg_parameter_acl": "oid oid, parname text, paracl text[]",
+    "pg_policy": """oid oid, polname name, polrelid oid, polcmd char, polpermissive bool, polroles oid[], polqual text,
+        polwithcheck text""",
+    "pg_prepared_xacts": "transaction bigint, gid text, prepared timestamptz, owner name, database name",
+    "pg_publication": """oid oid, pubname name, pubowner oid, puballtables bool, pubinsert bool, pubupdate bool,
+        pubdelete bool, pubtruncate bool, pubviaroot bool""",
+    "pg_publication_namespace": "oid oid, pnpubid oid, pnnspid oid",
+    "pg_publication_rel": "oid oid, prpubid oid, prrelid oid, prqual text, prattrs int2vector",
+    "pg_publication_tables": "pubname name, schemaname name, tablename name, attnames name[], rowfilter text",
+    "pg_range": """rngtypid oid, rngsubtype oid, rngmultitypid oid, rngcollation oid, rngsubopc oid, rngcanonical
+        regproc, rngsubdiff regproc""",
+    "pg_replication_slots": """slot_name name, plugin name, slot_type text, datoid oid, database name, temporary bool,
+        active bool, active_pid int, xmin bigint, catalog_xmin bigint, restart_lsn text, confirmed_flush_lsn text,
+        wal_status text, safe_wal_size bigint, two_phase bool""",
+    "pg_rules": "schemaname name, tablename name, rulename name, definition text",
+    "pg_seclabel": "objoid oid, classoid oid, objsubid int, provider text, label text",
+    "pg_seclabels": """objoid oid, classoid oid, objsubid int, objtype text, objnamespace oid, objname text, provider
+        text, label text""",
+    "pg_shdepend": "dbid oid, classid oid, objid oid, objsubid int, refclassid oid, refobjid oid, deptype char",
+    "pg_shseclabel": "objoid oid, classoid oid, provider text, label text",
+    "pg_statistic_ext": """oid oid, stxrelid oid, stxname name, stxnamespace oid, stxowner oid, stxstattarget int,
+        stxkeys int2vector, stxkind char[], stxexprs text""",
+    "pg_subscription": """oid oid, subdbid oid, subskiplsn text, subname name, subowner oid, subenabled bool, subbinary
+        bool, substream bool, subtwophasestate char, subdisableonerr bool, subconninfo text, subslotname name,
+        subsynccommit text, subpublications text[]""",
+    "pg_subscription_rel": "srsubid oid, srrelid oid, srsubstate char, srsublsn text",
+    "pg_transform": "oid oid, trftype oid, trflang oid, trffromsql regproc, trftosql regproc",
+    "pg_ts_config": "oid oid, cfgname name, cfgnamespace oid, cfgowner oid, cfgparser oid",
+    "pg_ts_config_map": "mapcfg oid, maptokentype int, mapseqno int, mapdict oid",
+    "pg_ts_dict": "oid oid, dictname name, dictnamespace oid, dictowner oid, dicttemplate oid, dictinitoption text",
+    "pg_ts_parser": """oid oid, prsname name, prsnamespace oid, prsstart regproc, prstoken regproc, prsend regproc,
+        prsheadline regproc, prslextype regproc""",
+    "pg_ts_template": "oid oid, tmplname name, tmplnamespace oid, tmplinit regproc, tmpllexize regproc",
+    "pg_user_mapping": "oid oid, umuser oid, umserver oid, umoptions text[]",
+    "pg_user_mappings": "umid oid, srvid oid, srvname name, umuser oid, usename name, umoptions text[]",
+}.items():
+    empty(f"pg_catalog.{_name}", _definition)

@@ -1,0 +1,142 @@
+"""Functions and procedures as clients see them: their parameters, their result and their definition."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cache
+from typing import NamedTuple
+
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Function, StoredExpression
+from phantomdb.core.catalog.system import lookup
+from phantomdb.core.catalog.system.expressions import expression_text, string_text
+from phantomdb.core.catalog.system.oids import HashedOids
+from phantomdb.core.catalog.system.types import (
+    ANY_OID, RECORD_OID, TRIGGER_OID, TYPES, VOID_OID, conversion_function, type_oid,
+)
+from phantomdb.core.query.functions.quoting import quote_ident
+from phantomdb.core.query.functions.registry import Overload, all_overloads
+from phantomdb.core.values import Type
+
+MODES = {"i": "IN", "o": "OUT", "b": "INOUT", "v": "VARIADIC", "t": "OUT"}
+
+
+class Parameter(NamedTuple):
+    """`mode`: as in pg_proc.proargmodes; `type`: an oid."""
+
+    name: str
+    mode: str
+    type: int
+    default: StoredExpression | None = None
+
+
+def parameters(function: Function) -> list[Parameter]:
+    """All, in their order. The outputs of a function that returns a set are shown as TABLE if they come last."""
+    inputs = [Parameter(item.name, "i", lookup.declared_oid(item.type, item.domain), item.default)
+              for item in function.parameters]
+    domains = function.domains or (None,) * len(function.columns)
+    outputs = [Parameter(name, "o", lookup.declared_oid(type_, domain))
+               for (name, type_), domain in zip(function.columns, domains, strict=False)]
+    modes = function.modes
+    if not function.language:                                # release 799e944 stored no modes
+        passed, returned = {item.name for item in inputs}, {item.name for item in outputs if function.has_outputs}
+        modes = "".join("b" if item.name in returned else "i" for item in inputs)
+        outputs.sort(key=lambda item: item.name not in passed)
+        modes += "o" * (len(outputs) - modes.count("b"))
+    if function.is_set and "b" not in modes and "o" not in modes.rstrip("o"):
+        modes = modes.replace("o", "t")
+    found = []
+    for mode in modes:
+        output = outputs.pop(0) if mode in "obt" else None
+        found.append((output if output and mode != "b" else inputs.pop(0))._replace(mode=mode))
+    return found
+
+
+def argument_oids(function: Function) -> list[int]:
+    return [lookup.declared_oid(item.type, item.domain) for item in function.parameters]
+
+
+def result_oid(function: Function) -> int:
+    if function.is_trigger:
+        return TRIGGER_OID
+    if function.is_procedure:
+        return RECORD_OID if function.columns else VOID_OID
+    if len(function.columns) > 1:
+        return RECORD_OID
+    return lookup.declared_oid(function.columns[0][1] if function.columns else function.result,
+                               next(iter(function.domains), None))
+
+
+def language_of(function: Function) -> str:
+    return function.language or ("plpgsql" if function.block or function.is_trigger else "sql")
+
+
+def default_text(catalog: Catalog, function: Function, parameter: Parameter) -> str | None:
+    return None if parameter.default is None else expression_text(catalog, function, parameter.default)
+
+
+def _parameter_text(catalog: Catalog, item: Parameter, has_mode: bool) -> str:
+    words = [MODES[item.mode] * has_mode, item.name and quote_ident(item.name), lookup.type_name(catalog, item.type)]
+    return " ".join(filter(None, words))
+
+
+def arguments_text(catalog: Catalog, function: Function, *, has_defaults: bool = True) -> str:
+    return ", ".join(_parameter_text(catalog, item, item.mode != "i" or function.is_procedure) + (
+        f" DEFAULT {default_text(catalog, function, item)}" if has_defaults and item.default else "")
+        for item in parameters(function) if item.mode != "t")
+
+
+def result_text(catalog: Catalog, function: Function) -> str | None:
+    if function.is_procedure:
+        return None
+    if columns := [_parameter_text(catalog, item, False) for item in parameters(function) if item.mode == "t"]:
+        return f"TABLE({', '.join(columns)})"
+    return "SETOF " * function.is_set + lookup.type_name(catalog, result_oid(function))
+
+
+def definition(catalog: Catalog, function: Function) -> str:
+    """CREATE OR REPLACE FUNCTION ..."""
+    word, body = "procedure" if function.is_procedure else "function", function.block or function.text
+    name = lookup.with_schema(catalog, function.schema, function.name)
+    lines = [f"CREATE OR REPLACE {word.upper()} {name}({arguments_text(catalog, function)})"]
+    if not function.is_procedure:
+        lines.append(f" RETURNS {result_text(catalog, function)}")
+    lines.append(f" LANGUAGE {language_of(function)}")
+    lines.append(f" {function.volatility.upper()}" * (function.volatility != "volatile")
+                 + " STRICT" * function.is_strict
+                 + " SECURITY DEFINER" * function.is_definer)
+    for setting, value in function.settings:
+        values = [part.strip().strip('"') for part in value.split(",")] if setting == "search_path" else [value]
+        lines.append(f" SET {quote_ident(setting)} TO {', '.join(map(string_text, values))}")
+    quote = f"${word}"
+    while quote in body:
+        quote += "x"
+    return "".join(f"{line}\n" for line in (*lines, f"AS {quote}${body}{quote}$") if line)
+
+
+# -------------------------------------------------------------------- built-in functions
+
+class BuiltIn(NamedTuple):
+    overload: Overload
+    arguments: list[int]
+    result: int
+
+
+@cache
+def built_in() -> dict[int, BuiltIn]:
+    """By oid. Operators and parts of the language are left out."""
+    def oid_of(pattern: object) -> int:
+        return type_oid(pattern) if isinstance(pattern, Type) else ANY_OID
+
+    hashed = HashedOids()
+    found = [BuiltIn(overload, list(map(oid_of, overload.arguments)), oid_of(overload.result))
+             for overload in all_overloads() if overload.name.isidentifier()]
+    return {hashed(item.overload.name, *item.arguments): item for item in found}
+
+
+def named_by_system_tables() -> Iterator[str]:
+    """The functions in pg_type.typinput and similar columns. They exist as names alone."""
+    for direction in ("in", "out", "recv", "send"):
+        yield from (conversion_function(row, direction) for row in TYPES.values())
+        yield from (f"{kind}_{direction}" for kind in ("enum", "domain"))
+    yield from ("array_subscript_handler", "heap_tableam_handler", "bthandler", "hashhandler", "gisthandler",
+                "ginhandler", "spghandler", "brinhandler")

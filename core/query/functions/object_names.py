@@ -1,0 +1,146 @@
+"""Between the names and the oids of objects: regclass and its like, format_type(), and whether a name alone finds one.
+
+A cast to regclass calls the function of that name twice: from the text to the oid, and from the oid to the name.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import cache, partial
+from typing import Any
+
+from phantomdb.core.catalog.objects import Function
+from phantomdb.core.catalog.system import lookup, oids, routines
+from phantomdb.core.catalog.system.types import TYPES
+from phantomdb.core.query.errors import AmbiguousFunction, UndefinedFunction, UndefinedObject
+from phantomdb.core.query.functions.numbers import scalar
+from phantomdb.core.query.functions.quoting import parse_ident, quote_ident
+from phantomdb.core.query.functions.registry import Pattern, Volatility
+from phantomdb.core.values import BOOL, INT, OID, TEXT, Kind, Type
+
+
+def define(name: str, arguments: tuple[Pattern, ...], result: Type, python: Callable[..., Any], summary: str,
+           **more: Any) -> None:
+    """A function that reads the catalog."""
+    scalar(name, arguments, result, python, None, summary, volatility=Volatility.STABLE, **more)
+
+
+# -------------------------------------------------------------------- functions
+
+@cache
+def _names_alone() -> dict[int, str]:
+    return {oids.hashed_oid(name): name for name in routines.named_by_system_tables()}
+
+
+def _functions(text: str) -> list[int]:
+    """The oids of the functions with this name, and with the types in parentheses if there are any."""
+    written, has_types, rest = text.partition("(")
+    *schemas, name = parse_ident(written.strip())
+    catalog = lookup.catalog()
+    found = [(oids.oid(item.id), routines.argument_oids(item)) for schema in lookup.path(catalog, schemas)
+             for item in catalog.functions(schema, name)]
+    if schemas in ([], ["pg_catalog"]):
+        if oids.hashed_oid(name) in _names_alone():
+            return [oids.hashed_oid(name)]
+        found += [] if found else [(number, item.arguments) for number, item in routines.built_in().items()
+                                   if item.overload.name == name]
+    types = [lookup.oid_of_type(part) for part in rest.strip().removesuffix(")").split(",") if part.strip()]
+    return [number for number, arguments in found if not has_types or arguments == types]
+
+
+def _find_function(text: str) -> int | None:
+    if text.isdecimal() or text == "-":
+        return int(text.replace("-", "0"))
+    found = _functions(text)
+    return found[0] if len(found) == 1 else None
+
+
+def function_oid(text: str) -> int:
+    """UndefinedFunction, AmbiguousFunction."""
+    if (number := _find_function(text)) is not None:
+        return number
+    if _functions(text):
+        raise AmbiguousFunction(f'more than one function named "{text}"')
+    raise UndefinedFunction(f'function "{text}" does not exist')
+
+
+def _function_name(number: int, *, has_types: bool) -> str:
+    if number == 0 or number in _names_alone():
+        return _names_alone().get(number, "-")
+    catalog = lookup.catalog()
+    if (function := lookup.function(number)) is not None:
+        name, types = lookup.name_of(catalog, function), routines.argument_oids(function)
+    elif (item := routines.built_in().get(number)) is not None:
+        name, types = quote_ident(item.overload.name), item.arguments
+    else:
+        return str(number)
+    return name + f"({','.join(lookup.type_name(catalog, type_) for type_ in types)})" * has_types
+
+
+# -------------------------------------------------------------------- roles
+
+def _roles() -> dict[str, int]:
+    from phantomdb.core.catalog import system
+    from phantomdb.core.query import context
+    rows = system.all_tables()["pg_catalog.pg_roles"].make(system.VirtualContext(lookup.catalog(),
+                                                                                 context.current().database))
+    return {row["rolname"]: row.get("oid", oids.OWNER) for row in rows}
+
+
+def _find_role(text: str) -> int | None:
+    return int(text) if text.isdecimal() else _roles().get(parse_ident(text)[-1])
+
+
+def _role_oid(text: str) -> int:
+    if (number := _find_role(text)) is None:
+        raise UndefinedObject(f'role "{text}" does not exist')
+    return number
+
+
+def _role_name(number: int) -> str:
+    return next((quote_ident(name) for name, other in _roles().items() if other == number), str(number or "-"))
+
+
+def _format_type(number: int | None, modifier: int | None = None) -> str | None:
+    return None if number is None else lookup.type_name(lookup.catalog(), number, modifier)
+
+
+for _form, _what, _to_oid, _to_name, _find in (
+        ("regclass", "relation", lookup.relation_oid, lookup.relation_name, lookup.find_relation),
+        ("regtype", "type", lookup.oid_of_type, _format_type, lookup.find_type),
+        ("regnamespace", "schema", lookup.schema_oid, lookup.schema_name, lookup.find_schema),
+        ("regrole", "role", _role_oid, _role_name, _find_role),
+        ("regproc", "function", function_oid, partial(_function_name, has_types=False), _find_function),
+        ("regprocedure", "function with its types", function_oid, partial(_function_name, has_types=True),
+         _find_function)):
+    define(_form, (TEXT,), OID, _to_oid, f"the oid of a {_what}")
+    define(_form, (OID,), Type(Kind.TEXT, form=_form), _to_name, f"the name of a {_what}")
+    define(f"to_{_form}", (TEXT,), OID, _find, f"a {_what} by its name, NULL if it does not exist")
+define("format_type", (OID, INT), TEXT, _format_type, "the name of a type as SQL writes it", is_strict=False)
+
+
+# -------------------------------------------------------------------- visible
+
+def _is_visible_relation(number: int) -> bool | None:
+    catalog = lookup.catalog()
+    if (item := lookup.relation(number) or catalog.composite(oids.id_of(number))) is not None:
+        return lookup.is_visible(catalog, item.schema, item.name)
+    entry = lookup.directory().indexes.get(number)
+    return entry and lookup.is_visible(catalog, entry.table.schema, entry.index.name)
+
+
+def _is_visible_type(number: int) -> bool | None:
+    item = lookup.user_type(lookup.catalog(), number)
+    return number in TYPES or (item and lookup.is_visible(lookup.catalog(), item.schema, item.name))
+
+
+def _is_visible_function(number: int) -> bool:
+    item: Function | None = lookup.function(number)
+    return item is None or lookup.is_visible(lookup.catalog(), item.schema, item.signature)
+
+
+define("pg_table_is_visible", (OID,), BOOL, _is_visible_relation, "whether its name alone finds a relation")
+define("pg_type_is_visible", (OID,), BOOL, _is_visible_type, "whether its name alone finds a type")
+define("pg_function_is_visible", (OID,), BOOL, _is_visible_function, "whether its name alone finds a function")
+for _name in ("collation", "conversion", "opclass", "operator", "opfamily", "statistics_obj", "ts_config", "ts_dict",
+              "ts_parser", "ts_template"):
+    define(f"pg_{_name}_is_visible", (OID,), BOOL, lambda _number: True, "true: all of this kind are in pg_catalog")

@@ -1,0 +1,79 @@
+"""Functions for partitioned tables: their trees, and the hash by which PostgreSQL assigns a row to a partition."""
+from __future__ import annotations
+
+import datetime
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
+
+from phantomdb.core.catalog.partitions import tree
+from phantomdb.core.catalog.system import lookup
+from phantomdb.core.catalog.system.oids import id_of, oid
+from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.query.functions.hashes import seeded_hash
+from phantomdb.core.query.functions.numbers import scalar
+from phantomdb.core.query.functions.object_names import define
+from phantomdb.core.query.functions.registry import FunctionKind, Like, Overload, Volatility, register
+from phantomdb.core.values import BIGINT, BOOL, INT, REGCLASS, Kind, Type
+
+_SEED, _COMBINER, _MASK = 0x7A5B22367996DCFD, 0x49A0F4DD15E5A8E3, (1 << 64) - 1
+_EPOCH, _MICROSECOND = datetime.datetime(2000, 1, 1), datetime.timedelta(microseconds=1)
+
+
+def _folded(number: int) -> bytes:
+    """Four bytes that are the same for equal integers of any size."""
+    high = number >> 32 if number >= 0 else ~(number >> 32)
+    return ((number ^ high) & 0xFFFFFFFF).to_bytes(4, "little")
+
+
+_BYTES: dict[Kind, Callable[[Any], bytes]] = {
+    Kind.INT: _folded, Kind.BOOL: _folded, Kind.TEXT: str.encode, Kind.BYTES: bytes,
+    Kind.UUID: lambda value: value.bytes,
+    Kind.DATE: lambda day: _folded(day.toordinal() - _EPOCH.toordinal()),
+    **dict.fromkeys((Kind.TIMESTAMP, Kind.TIMESTAMPTZ),
+                    lambda moment: _folded((moment.replace(tzinfo=None) - _EPOCH) // _MICROSECOND))}
+
+
+def _remainder_of(types: Sequence[Type]) -> Callable[..., int]:
+    for type_ in types[1:]:
+        if type_.kind not in _BYTES or type_.form or type_.enumeration:
+            raise FeatureNotSupported(f"partitions by the hash of type {type_} are not supported")
+
+    def remainder(modulus: int, *values: Any) -> int:
+        combined = 0
+        for type_, value in zip(types[1:], values, strict=True):
+            if value is not None:
+                own = seeded_hash(_BYTES[type_.kind](value.rstrip(" ") if type_.is_padded else value), _SEED)
+                combined ^= own + _COMBINER + (combined << 54) + (combined >> 7) & _MASK
+        return combined % modulus
+    return remainder
+
+
+def _above(name: str) -> list[int]:
+    """The relation and those above it; none if it is neither partitioned nor a partition."""
+    catalog, number = lookup.catalog(), id_of(lookup.relation_oid(name))
+    return tree.ancestors(catalog, number) if tree.partition_of(catalog, number) or tree.partitioning_of(
+        catalog, number) else []
+
+
+def _name(number: int) -> str:
+    return lookup.relation_name(oid(number))
+
+
+def _tree(name: str) -> Iterator[tuple[str, str | None, bool, int]]:
+    catalog, top = lookup.catalog(), _above(name)
+    paths = [tree.ancestors(catalog, number) for number in top[:1] + (tree.descendants(catalog, top[0]) if top else [])]
+    for path in sorted(paths, key=len):
+        yield (_name(path[0]), _name(path[1]) if path[1:] else None, tree.partitioning_of(catalog, path[0]) is None,
+               len(path) - len(top))
+
+
+scalar("partition remainder", (BIGINT, Like.ANY), BIGINT, _remainder_of, None,
+       "the remainder of the hash of a partition key", is_variadic=True, is_strict=False, is_made_for_types=True)
+define("pg_partition_root", (REGCLASS,), REGCLASS, lambda name: next(map(_name, _above(name)[-1:]), None),
+       "the table at the top of a partition's tree")
+register(Overload("pg_partition_ancestors", FunctionKind.TABLE, (REGCLASS,), REGCLASS,
+                  lambda name: [(_name(number),) for number in _above(name)], columns=(("relid", REGCLASS),),
+                  volatility=Volatility.STABLE, summary="a partition and the tables above it"))
+register(Overload("pg_partition_tree", FunctionKind.TABLE, (REGCLASS,), REGCLASS, _tree, volatility=Volatility.STABLE,
+                  columns=(("relid", REGCLASS), ("parentrelid", REGCLASS), ("isleaf", BOOL), ("level", INT)),
+                  summary="a partitioned table and all its partitions"))

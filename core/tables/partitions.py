@@ -1,0 +1,55 @@
+"""The work on rows when partitions are attached, detached or dropped. It fires no triggers."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Action
+from phantomdb.core.catalog.work import TransferRows, RefuseRows
+from phantomdb.core.query.errors import CheckViolation
+from phantomdb.core.query.rows.evaluate import compile_expression
+from phantomdb.core.tables.index_layout import Row
+from phantomdb.core.tables.layout import TableLayout
+from phantomdb.core.tables.rows import RowTransaction
+from phantomdb.core.tables.statement import RowStatement
+
+
+def _matching(rows: RowTransaction, item: TransferRows | RefuseRows) -> Iterator[tuple[bytes, Row]]:
+    layout = TableLayout(item.before)
+    if item.condition is None:
+        return rows.scan(layout)
+    holds = compile_expression(item.condition, layout.positions, EvaluationContext())
+    return ((key, row) for key, row in rows.scan(layout) if holds(row))
+
+
+def refuse_rows(rows: RowTransaction, item: RefuseRows) -> None:
+    if next(_matching(rows, item), None) is not None:
+        raise CheckViolation(item.message, table=item.before.name)
+
+
+def transfer_rows(rows: RowTransaction, item: TransferRows) -> None:
+    """ForeignKeyViolation: a row that leaves is referenced. All errors of writing rows."""
+    catalog, names = rows.catalog, [column.name for column in item.before.columns]
+    rows.catalog = _without_actions(catalog, item.table)
+    try:
+        statement = RowStatement(rows)
+        target = None if item.target is None else statement.writer(item.target, is_upkeep=True)
+        positions = [names.index(column.name) for column in (target.layout.table.columns if target else ())]
+        for key, row in _matching(rows, item):
+            if target is not None:
+                target.insert([row[position] for position in positions])
+            if item.condition is not None:
+                statement.writer(item.table, is_upkeep=True).delete(key)
+        statement.finish()
+    finally:
+        rows.catalog = catalog
+
+
+def _without_actions(catalog: Catalog, table: int) -> Catalog:
+    """Rows that leave with their partition take no rows of other tables along."""
+    for user, _ in catalog.referencing(table):
+        catalog = catalog.with_object(replace(user, foreign_keys=tuple([
+            replace(key, on_delete=Action.NO_ACTION) if key.target == table else key for key in user.foreign_keys])))
+    return catalog

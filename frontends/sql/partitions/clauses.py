@@ -1,0 +1,73 @@
+"""Binds PARTITION BY and FOR VALUES."""
+from __future__ import annotations
+
+from phantomdb.core.catalog.objects import Bound, Partitioning, StoredExpression, Table
+from phantomdb.core.catalog.partitions import bounds
+from phantomdb.core.catalog.partitions.definition import require_key
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import DatatypeMismatch, InvalidDefinition, InvalidObjectDefinition
+from phantomdb.core.values import Type
+from phantomdb.frontends.sql import definitions_expressions as x
+from phantomdb.frontends.sql.definitions_columns import check_collation
+from phantomdb.frontends.sql.definitions_nodes import Written, column_of
+from phantomdb.frontends.sql.definitions_steps import Work
+from phantomdb.frontends.sql.parse import Node, location_of, names_of
+
+
+def bind_partitioning(work: Work, table: Table, node: Node) -> Partitioning:
+    """PartitionSpec. UndefinedColumn, InvalidObjectDefinition."""
+    key = []
+    for place, item in enumerate(node["partParams"]):
+        part = item["PartitionElem"]
+        check_collation(part.get("collation", []), part.get("location"))
+        if "name" in part:
+            key.append(StoredExpression(part["name"], x.plan_column(column_of(table, part["name"], part["location"]))))
+        else:
+            written = Written.enclosed(work.statement, part["expr"], place == 0)
+            key.append(x.indexed(work.queries, written, x.Columns.of(table)))
+    partitioning = Partitioning(node["strategy"].removeprefix("PARTITION_STRATEGY_").lower(), tuple(key))
+    require_key(table, partitioning)
+    return partitioning
+
+
+def bind_bound(work: Work, partitioning: Partitioning, node: Node) -> Bound:
+    """PartitionBoundSpec. InvalidDefinition, InvalidObjectDefinition, DatatypeMismatch, and the errors of the
+    values."""
+    strategy, position = partitioning.strategy, node.get("location")
+    if node.get("is_default"):
+        if strategy == "hash":
+            raise InvalidDefinition("a hash-partitioned table may not have a default partition")
+        return bounds.DEFAULT
+    if node["strategy"] != strategy[0]:
+        raise InvalidDefinition(f"invalid bound specification for a {strategy} partition", position=position)
+    if strategy == "hash":
+        modulus, remainder = node.get("modulus", 0), node.get("remainder", 0)
+        if not 0 <= remainder < modulus:
+            raise InvalidDefinition("remainder for hash partition must be less than modulus", position=position)
+        return Bound(modulus=modulus, remainder=remainder)
+    types = [part.bound.type for part in partitioning.key]
+    if strategy == "list":
+        return Bound(listed=tuple(dict.fromkeys(_value(work, item, types[0]) for item in node["listdatums"])))
+    return Bound(low=_point(work, node["lowerdatums"], types, "FROM"),
+                 high=_point(work, node["upperdatums"], types, "TO"))
+
+
+def _value(work: Work, node: Node, type_: Type) -> plan.Literal:
+    stored = x.default(work.queries, Written(node, ""), type_, "partition key", x.Columns("", ()))
+    return plan.Literal(type_, x.evaluated(stored))
+
+
+def _point(work: Work, nodes: list[Node], types: list[Type], word: str) -> tuple[plan.Expression | str, ...]:
+    if len(nodes) != len(types):
+        raise InvalidDefinition(f"{word} must specify exactly one value per partitioning column")
+    point: list[plan.Expression | str] = []
+    for node, type_ in zip(nodes, types, strict=True):
+        name = ".".join(names_of(node.get("ColumnRef", {}).get("fields", []))).upper()
+        value = name if name in (bounds.MINVALUE, bounds.MAXVALUE) else _value(work, node, type_)
+        if isinstance(value, plan.Literal) and value.value is None:
+            raise InvalidObjectDefinition("cannot specify NULL in range bound")
+        if point and isinstance(point[-1], str) and value != point[-1]:
+            raise DatatypeMismatch(f"every bound following {point[-1]} must also be {point[-1]}",
+                                   position=location_of(node))
+        point.append(value)
+    return tuple(point)

@@ -1,0 +1,44 @@
+"""What statements on rows need of partitions: which one a row is in, and that COPY puts no others into one."""
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Table, View
+from phantomdb.core.catalog.partitions import bounds, tree
+from phantomdb.core.catalog.system.oids import oid
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import CheckViolation, FeatureNotSupported
+from phantomdb.core.query.planning.facts import facts
+from phantomdb.core.query.planning.rewrite import transform
+from phantomdb.core.query.rows.evaluate import compile_expression
+from phantomdb.core.query.transfer.load import Batch
+from phantomdb.core.values import OID, Type
+
+
+def table_oid(catalog: Catalog, number: int, columns: Sequence[plan.Expression]) -> plan.Expression:
+    """The column `tableoid` of a table or partition. `columns`: all its stored ones."""
+    leaves = [below for below in tree.descendants(catalog, number) if tree.partitioning_of(catalog, below) is None]
+    if not leaves:
+        return plan.Literal(OID, oid(number))
+    branches = tuple([(bounds.condition_of(catalog, leaf), plan.Literal(OID, oid(leaf))) for leaf in leaves])
+    by_id = dict(zip([column.id for column in tree.root_of(catalog, number).columns], columns, strict=True))
+    return transform(plan.Case(OID, branches, plan.Literal(OID, None)),
+                     lambda part: by_id[part.id] if isinstance(part, plan.Column) else part)
+
+
+def checked(catalog: Catalog, view: View, root: Table, types: Mapping[str, Type], batches: Iterator[Batch]
+            ) -> Iterator[Batch]:
+    """The batches of a COPY into a partition; `types`: of their columns. CheckViolation: a row is not one of it."""
+    condition = bounds.condition_of(catalog, view.id)
+    positions = {column.id: position for position, name in enumerate(types)
+                 if (column := root.column(name) or root.column(name.lower())) is not None}
+    if not facts(condition).columns <= positions.keys():
+        raise FeatureNotSupported(f'COPY into the partition "{view.name}" needs the columns of the partition key')
+    holds = compile_expression(condition, positions, EvaluationContext())
+    for batch in batches:
+        columns = batch.values(list(types.values()))
+        if not all(map(holds, zip(*columns, strict=True))):
+            raise CheckViolation(f'new row for relation "{view.name}" violates partition constraint', table=view.name)
+        yield Batch(batch.names, columns, batch.row_count, batch.locate, is_converted=True)

@@ -1,0 +1,180 @@
+"""Definitions that make, remove or name a partition.
+
+A statement that is written for tables, such as CREATE INDEX or ADD CONSTRAINT, is bound in a catalog in which the
+partition that it names is a table; its steps are then applied to the partition.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.constraints import require_same_life
+from phantomdb.core.catalog.objects import ROW_ID, Partitioning, StoredExpression, Table
+from phantomdb.core.catalog.partitions import definition as partitions
+from phantomdb.core.catalog.partitions import tree
+from phantomdb.core.catalog.system import objects
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.query.errors import (
+    FeatureNotSupported, InvalidObjectDefinition, UndefinedTable, WrongObjectType,
+)
+from phantomdb.frontends.sql.definitions_expressions import plan_column
+from phantomdb.frontends.sql.definitions_nodes import QualifiedName, column_of
+from phantomdb.frontends.sql.definitions_steps import ChangeCatalog, Work
+from phantomdb.frontends.sql.names import Names
+from phantomdb.frontends.sql.parse import Node, names_of, part
+from phantomdb.frontends.sql.partitions.clauses import bind_bound, bind_partitioning
+
+Apply = Callable[[Catalog], Change]
+
+
+def _with_views(work: Work, apply: Apply) -> None:
+    """A view over a partition contains its bounds, so it is bound again when they change."""
+    from phantomdb.frontends.sql.definitions_views import with_views_over
+    work.add(lambda catalog: with_views_over(work.names, apply(catalog)))
+
+
+def _partitioning(catalog: Catalog, number: int) -> Partitioning:
+    if (partitioning := tree.partitioning_of(catalog, number)) is None:
+        raise InvalidObjectDefinition(f'"{catalog.relation(number).name}" is not partitioned')
+    return partitioning
+
+
+def _relation(work: Work, node: Node) -> int:
+    name = QualifiedName.of(node)
+    return work.names.relation(name.name, name.schema, name.position).id
+
+
+def partitioned(work: Work, node: Node, change: Change) -> Change:
+    """PARTITION BY of the table that `change` creates."""
+    table = change.catalog.table(change.created)
+    catalog = change.catalog.with_object(replace(table, partitioning=bind_partitioning(work, table, node)))
+    return change._replace(catalog=partitions.in_step(catalog, table.id).catalog)
+
+
+def _with_hash(catalog: Catalog, number: int) -> Catalog:
+    """PARTITION BY HASH only spreads a table over nodes, until the table gets a partition or becomes one."""
+    table = catalog.get(number)
+    if not isinstance(table, Table) or table.partitioning is not None or not table.spread_by or table.is_flexible:
+        return catalog
+    columns = map(table.column_by_id, table.spread_by)
+    return catalog.with_object(replace(table, partitioning=Partitioning("hash", tuple([
+        StoredExpression(column.name, plan_column(column)) for column in columns]))))
+
+
+def _attached(work: Work, catalog: Catalog, parent: int, table: int, bound: Node) -> Change:
+    catalog = _with_hash(_with_hash(catalog, parent), table)
+    return partitions.attach(catalog, parent, table, bind_bound(work, _partitioning(catalog, parent), bound))
+
+
+def bind_create_partition(work: Work, node: Node, schema: int, name: str) -> None:
+    """CREATE TABLE ... PARTITION OF: a table like its parent, which is then attached."""
+    from phantomdb.frontends.sql.definitions_tables import with_constraints
+    parent, elements = _relation(work, node["inhRelations"][0]["RangeVar"]), list(map(part, node.get("tableElts", ())))
+
+    def apply(catalog: Catalog) -> Change:
+        _partitioning(_with_hash(catalog, parent), parent)
+        root = tree.root_of(catalog, parent)
+        require_same_life(catalog, replace(root, schema=schema), root)
+        not_null = set()
+        for column in (element for kind, element in elements if kind == "ColumnDef"):
+            kinds = {item["Constraint"]["contype"] for item in column.get("constraints", ())}
+            if kinds & {"CONSTR_DEFAULT", "CONSTR_GENERATED", "CONSTR_IDENTITY"}:
+                raise FeatureNotSupported("a partition has the defaults of the partitioned table",
+                                          position=column.get("location"))
+            not_null |= {column_of(root, column["colname"]).id} if "CONSTR_NOTNULL" in kinds else set()
+        columns = tuple([replace(column, is_nullable=column.is_nullable and column.id not in not_null, sequence=None,
+                                 identity="", comment="") for column in root.columns])
+        table = Table(catalog.new_id(), schema, name, columns, (ROW_ID,), tuple([column.id for column in columns]),
+                      root.next_column_id)
+        change = Change(with_constraints(work, catalog.with_object(table), table.id, elements), created=table.id)
+        if "partspec" in node:
+            change = partitioned(work, node["partspec"], change)
+        return _attached(work, change.catalog, parent, table.id, node["partbound"])
+
+    _with_views(work, apply)
+
+
+def bind_partition_command(work: Work, node: Node, command: Node) -> None:
+    """ATTACH PARTITION and DETACH PARTITION of ALTER TABLE; ATTACH PARTITION of ALTER INDEX."""
+    body = command["def"]["PartitionCmd"]
+    if node["objtype"] == "OBJECT_INDEX":  # an index like its parent's has become a part of it already
+        parent, own = (_index(work.names, QualifiedName.of(item)) for item in (node["relation"], body["name"]))
+        if own.parent != parent.oid:
+            raise InvalidObjectDefinition(f'cannot attach index "{own.index.name}" as a partition of index '
+                                          f'"{parent.index.name}"')
+        return
+    above, number = _relation(work, node["relation"]), _relation(work, body["name"])
+    name, partition = body["name"]["relname"], tree.partition_of(work.names.catalog, number)
+    _partitioning(_with_hash(work.names.catalog, above), above)
+    if command["subtype"] != "AT_AttachPartition":
+        if partition is None or partition.parent != above:
+            raise UndefinedTable(f'relation "{name}" is not a partition of relation "{node["relation"]["relname"]}"')
+        _with_views(work, partial(partitions.detach, number=number))
+    elif partition is not None:
+        raise WrongObjectType(f'"{name}" is already a partition', table=name)
+    else:
+        _with_views(work, partial(_attached, work, parent=above, table=number, bound=body["bound"]))
+
+
+def _index(names: Names, name: QualifiedName) -> objects.IndexEntry:
+    entries = objects.directory(names.catalog, names.database.name).indexes.values()
+    found = (entry for schema in names.path(name.schema) for entry in entries
+             if entry.index.name == name.name and entry.table.schema == schema)
+    if (entry := next(found, None)) is None:
+        raise UndefinedTable(f'relation "{name}" does not exist', position=name.position)
+    return entry
+
+
+def drop_partition(work: Work, number: int, cascade: bool) -> None:
+    _with_views(work, partial(partitions.drop, number=number, cascade=cascade))
+
+
+# -------------------------------------------------------------------- statements that are written for tables
+
+def _named_partition(names: Names, kind: str, node: Node) -> int | None:
+    """The partition that the statement alters, or one of whose parts."""
+    what = node.get("objtype") or node.get("removeType") or node.get("renameType") or "OBJECT_TABLE"
+    objects_ = node.get("objects") or [node.get("object", {})]
+    if kind in ("AlterTableStmt", "IndexStmt", "CreateTrigStmt", "RenameStmt") and "relation" in node:
+        if any("PartitionCmd" in item["AlterTableCmd"].get("def", ()) for item in node.get("cmds", ())):
+            return None
+        path = [node["relation"].get("schemaname", ""), node["relation"]["relname"]]
+    elif "List" in objects_[0] and (kind == "CommentStmt" or (kind == "DropStmt" and what in (
+            "OBJECT_INDEX", "OBJECT_TRIGGER"))):
+        path = ["", *names_of(objects_[0]["List"]["items"])]
+        path = path[:-1] if what in ("OBJECT_COLUMN", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER") else path
+    else:
+        return None
+    if len(path) < 2 or (path[-2] and not names.has_schema(path[-2:])):
+        return None
+    if what == "OBJECT_INDEX":
+        _, index = names.catalog.find_index(names.path(path[-2]), path[-1]) or (None, None)
+        return index and index.partition
+    relation = names.catalog.find(names.path(path[-2]), path[-1])
+    return relation.id if relation and tree.partition_of(names.catalog, relation.id) else None
+
+
+def bind_for_partition(work: Work, bind: Callable[[Work, Node], None]) -> None:
+    """Calls `bind`, the binder of the statement."""
+    kind, node = part(work.statement.node)
+    if (number := _named_partition(work.names, kind, node)) is None:
+        bind(work, node)
+        return
+    work.names = work.queries.names = work.names_in(partitions.with_table_for(work.names.catalog, number))
+    bind(work, node)
+    work.definition.steps = [ChangeCatalog(partial(partitions.altered, number=number, apply=step.apply))
+                             if isinstance(step, ChangeCatalog) else step for step in work.definition.steps]
+
+
+def in_step(before: Catalog, change: Change) -> Change:
+    """After any step: a partitioned table that it has altered passes that on to its partitions."""
+    for number in list(change.catalog.objects.differences(before.objects)):
+        old, new = before.get(number), change.catalog.get(number)
+        if isinstance(old, Table) and isinstance(new, Table) and new.partitioning is not None and (
+                partitions.declarations_of(old) != partitions.declarations_of(new)):
+            partitions.require_same_types(old, new)
+            after = partitions.in_step(change.catalog, number)
+            change = change._replace(catalog=after.catalog, work=(*change.work, *after.work))
+    return change

@@ -1,0 +1,245 @@
+"""The text of a view or a stored expression, with the names that hold now.
+
+A view stores its query twice: as a plan over ids, and as it was written. The text has to follow when what it names is
+renamed, and needs schemas when it is shown under another search path, as in a dump. Columns that have changed since are
+made up for in FROM, which leaves the rest of the text as it is:
+
+    SELECT a FROM t     after RENAME a TO b     SELECT a FROM public.t t(a)
+    SELECT * FROM t     after ADD COLUMN c      SELECT a, b FROM public.t
+"""
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import parts
+from phantomdb.core.catalog.objects import CatalogObject, Domain, Function, Table, View
+from phantomdb.core.catalog.objects import Sequence as SequenceObject
+from phantomdb.core.catalog.system import lookup
+from phantomdb.core.catalog.system.expressions import string_text
+from phantomdb.core.catalog.system.extensions import EXTENSION_OF
+from phantomdb.core.query import context, plan
+from phantomdb.core.query.errors import QueryError
+from phantomdb.core.query.functions.quoting import parse_ident, quote_ident
+from phantomdb.core.query.functions.registry import overloads
+from phantomdb.core.values import Composite, Enumeration
+from phantomdb.frontends.sql.datatypes import is_built_in
+from phantomdb.frontends.sql.output_names import output_name
+from phantomdb.frontends.sql.parse import Node, Statement, location_of, names_of
+
+_Named = Table | View | SequenceObject | Enumeration | Composite | Domain | Function
+_Edit = tuple[int, int, str]             # start, stop, new text
+_AFTER_TARGETS = {",", "FROM", "WHERE", "GROUP", "HAVING", "WINDOW", "UNION", "INTERSECT", "EXCEPT", "ORDER", "LIMIT",
+                  "OFFSET", "FETCH"}
+
+
+def _nodes(tree: object, kind: str) -> Iterator[Node]:
+    """The parser leaves out the kind where a field can hold only one, such as `typeName`."""
+    waiting = [tree]
+    while waiting:
+        item = waiting.pop()
+        if isinstance(item, dict):
+            yield from (value for key, value in item.items() if key.lower() == kind.lower())
+            waiting += item.values()
+        elif isinstance(item, list):
+            waiting += item
+
+
+class _Text:
+    """A text of `owner`, and the objects of the catalog that its names mean."""
+
+    def __init__(self, catalog: Catalog, owner: _Named, text: str) -> None:
+        self.catalog, self.owner, self.statement = catalog, owner, Statement(text)
+        self.starts = [start for _, start, _ in self.statement.tokens]
+        own = catalog.schema_by_id(owner.schema)
+        self.schemas = sorted(catalog.schemas(own.database), key=lambda item: (item != own, item.name != "public"))
+        self.used = set(owner.depends_on) | set(map(plan.called_routine, parts(owner.query))) if isinstance(
+            owner, View) else None
+
+    def span(self, location: int, count: int) -> tuple[int, int]:
+        """Of a name with `count` parts."""
+        return location, self.statement.tokens[bisect_left(self.starts, location) + 2 * count - 2][2]
+
+    def _schemas(self, path: Sequence[str]) -> list[int]:
+        return [schema.id for schema in self.schemas if len(path) == 1 or schema.name == path[-2]]
+
+    def _relation(self, path: Sequence[str]) -> _Named | None:
+        found = [item for schema in self._schemas(path) if (item := self.catalog.find([schema], path[-1]))]
+        return next((item for item in found if self.used is None or item.id in self.used), next(iter(found), None))
+
+    def relations(self) -> Iterator[tuple[Node, tuple[int, int], _Named]]:
+        common = {item["ctename"] for item in _nodes(self.statement.node, "CommonTableExpr")}
+        for node in _nodes(self.statement.node, "RangeVar"):
+            path = [node[key] for key in ("catalogname", "schemaname", "relname") if key in node]
+            if (path[1:] or path[0] not in common) and (item := self._relation(path)) is not None:
+                yield node, self.span(node["location"], len(path)), item
+
+    def others(self) -> Iterator[tuple[tuple[int, int], _Named]]:
+        """Types and functions."""
+        tree, catalog = self.statement.node, self.catalog
+        for node in _nodes(tree, "TypeName"):
+            path = names_of(node["names"])
+            where = [] if is_built_in(node) else self._schemas(path)
+            if item := (catalog.find_enumeration(where, path[-1]) or catalog.find_domain(where, path[-1])
+                        or catalog.find_composite(where, path[-1])):
+                yield self.span(node["location"], len(path)), item
+        for node in _nodes(tree, "FuncCall"):
+            path = names_of(node["funcname"])
+            found = (function for schema in self._schemas(path) for function in catalog.functions(schema, path[-1]))
+            called = [item for item in found if (item.id in self.used if self.used else not overloads(item.name))
+                      or not item.language]
+            if called:
+                yield self.span(node["location"], len(path)), called[0]
+
+    def quoted(self) -> Iterator[tuple[tuple[int, int], _Named]]:
+        """Relations in constants: 'item'::regclass, nextval('item_id_seq')."""
+        tree = self.statement.node
+        constants = [node["arg"] for node in _nodes(tree, "TypeCast") if names_of(node["typeName"]["names"])[-1] == (
+            "regclass")] + [node["args"][0] for node in _nodes(tree, "FuncCall")
+                            if names_of(node["funcname"])[-1] in ("nextval", "currval") and "args" in node]
+        for constant in (node.get("A_Const", {}) for node in constants):
+            with suppress(QueryError):
+                if "sval" in constant and (item := self._relation(parse_ident(constant["sval"].get("sval", "")))):
+                    yield self.span(constant["location"], 1), item
+
+    def qualifiers(self, relation: Node, alias: str) -> Iterator[_Edit]:
+        """Takes the schema from columns that are written schema.table.column."""
+        for node in _nodes(self.statement.node, "ColumnRef"):
+            if names_of(node["fields"])[-3:-1] == [relation.get("schemaname", self.owner_schema), relation["relname"]]:
+                yield *self.span(node["location"], len(node["fields"]) - 1), quote_ident(alias)
+
+    @property
+    def owner_schema(self) -> str:
+        return self.schemas[0].name
+
+
+def _relation_edits(text: _Text, node: Node, span: tuple[int, int], name: str, needs_alias: bool,
+                    columns: Sequence[str] = ()) -> Iterator[_Edit]:
+    """Puts `name` in the place of a relation, which the rest of the text goes on calling as before."""
+    listed = f"({', '.join(map(quote_ident, columns))})" if columns else ""
+    if "alias" not in node:
+        yield *span, name + f" {quote_ident(node['relname'])}{listed}" * (needs_alias or bool(columns))
+        yield from text.qualifiers(node, node["relname"])
+        return
+    yield *span, name
+    if columns and "colnames" not in node["alias"]:
+        after = text.statement.tokens[bisect_left(text.starts, span[1]):]
+        stop = after[after[0][0].upper() == "AS"][2]
+        yield stop, stop, listed
+
+
+# -------------------------------------------------------------------- when a text is shown
+
+def resolved(owner: CatalogObject, expression: str | None = None) -> str:
+    """The query of a view, or an expression of another object, for the catalog and search path of the statement."""
+    assert isinstance(owner, _Named)
+    if expression is not None or not isinstance(owner, View):
+        return _resolved(lookup.catalog(), owner, f"SELECT {expression}").removeprefix("SELECT ")
+    return _with_output_names(_resolved(lookup.catalog(), owner, owner.text), owner.column_names)
+
+
+def _resolved(catalog: Catalog, owner: _Named, written: str) -> str:
+    text = _Text(catalog, owner, written)
+    edits = [(*span, lookup.name_of(catalog, item)) for span, item in text.others()]
+    edits += [(*span, string_text(lookup.name_of(catalog, item))) for span, item in text.quoted()]
+    if "public" not in context.current().search_path:
+        edits += [(node["location"], node["location"], "public.") for node in _nodes(text.statement.node, "FuncCall")
+                  if ".".join(names_of(node["funcname"])) in EXTENSION_OF
+                  and all(start != node["location"] for start, _, _ in edits)]
+    for node, span, item in text.relations():
+        edits += _with_old_columns(text, node, span, item)
+    return text.statement.with_replaced(set(edits))
+
+
+def _with_old_columns(text: _Text, node: Node, span: tuple[int, int], item: _Named) -> Iterator[_Edit]:
+    name, tree = lookup.name_of(text.catalog, item), text.statement.node
+    scans = (part for part in parts(text.owner) if isinstance(part, plan.Scan) and part.table == item.id)
+    if not isinstance(item, Table) or item.is_flexible or (scan := next(scans, None)) is None:
+        yield from _relation_edits(text, node, span, name, False)
+        return
+    old = {part.source: part.column.name for part in scan.columns}
+    added = [column for column in item.columns if column.id not in old]
+    stars = [ref for ref in _nodes(tree, "ColumnRef") if "A_Star" in ref["fields"][-1]]
+    kept = [column for column in item.columns if column.id in old]
+    if added and stars and len(list(_nodes(tree, "RangeVar"))) == 1 == len(list(_nodes(tree, "SelectStmt"))):
+        for star in stars:
+            yield *text.span(star["location"], len(star["fields"])), ", ".join(quote_ident(old[each.id])
+                                                                               for each in kept)
+    elif added and (stars or any("isNatural" in join for join in _nodes(tree, "JoinExpr"))):
+        listed = ", ".join(f"{quote_ident(column.name)} AS {quote_ident(old[column.id])}" for column in kept)
+        yield from _relation_edits(text, node, span, f"(SELECT {listed} FROM {name})", True)
+        return
+    words = {word.strip('"') if word.startswith('"') else word.lower() for word in text.statement.words()}
+    shown = [old.get(column.id) or column.name + "_1" * (column.name in words) for column in item.columns]
+    yield from _relation_edits(text, node, span, name, False,
+                               () if shown == [column.name for column in item.columns] else shown)
+
+
+def _with_output_names(written: str, names: Sequence[str]) -> str:
+    """The columns of a view may have other names than those of its query."""
+    statement = Statement(written)
+    select = statement.node["SelectStmt"]
+    while "larg" in select:
+        select = select["larg"]
+    targets = [item["ResTarget"] for item in select.get("targetList", ())]
+    if len(targets) == len(names) and not any("A_Star" in ref["fields"][-1] for target in targets
+                                              for ref in [target["val"].get("ColumnRef")] if ref):
+        return statement.with_replaced(
+            (*_place_of_name(statement, target), f" AS {quote_ident(name)}")
+            for target, name in zip(targets, names, strict=True)
+            if target.get("name", output_name(target["val"])) != name)
+    if targets and _output_names(written) == tuple(names):
+        return written
+    return f"SELECT * FROM ({written}) AS query({', '.join(map(quote_ident, names))})"
+
+
+def _output_names(written: str) -> tuple[str, ...]:
+    from phantomdb.core.query.builder import Builder
+    from phantomdb.frontends.sql.names import Names
+    from phantomdb.frontends.sql.queries import QueryBinder
+    statement, now = Statement(written), context.current()
+    try:
+        return QueryBinder(Builder(), Names(lookup.catalog(), now.database, now.search_path), statement.as_of).bind(
+            statement.node).names
+    except QueryError:
+        return ()
+
+
+def _place_of_name(statement: Statement, target: Node) -> tuple[int, int]:
+    """Where the name of an item of a SELECT list stands, or would stand."""
+    tokens, depth = statement.tokens, 0
+    last = bisect_left([start for _, start, _ in tokens], location_of(target) or 0)
+    for last in range(last, len(tokens) + 1):                # noqa: B020
+        word = tokens[last][0].upper() if last < len(tokens) else ")"
+        depth += (word in ("(", "[")) - (word in (")", "]"))
+        if depth < 0 or (depth == 0 and word in _AFTER_TARGETS and tokens[last - 1][0].upper() not in (
+                "DISTINCT", "WITHIN", "AS", ".")):
+            break
+    first = last if "name" not in target else last - 1 - (tokens[last - 2][0].upper() == "AS")
+    return tokens[first - 1][2], tokens[last - 1][2]
+
+
+# -------------------------------------------------------------------- when a name changes
+
+def with_new_names(before: Catalog, after: Catalog) -> Catalog:
+    """After RENAME or SET SCHEMA: the texts of views name the objects as they are called now."""
+    def whole_name(catalog: Catalog, item: _Named) -> str:
+        now = catalog.get(item.id)
+        return lookup.with_schema(catalog, now.schema, now.name) if isinstance(now, _Named) else ""
+
+    changed = {item.name for item in before.objects.values()
+               if isinstance(item, _Named) and whole_name(before, item) != whole_name(after, item)}
+    for stored in list(after.objects.values()) if changed else ():
+        view = stored.materialized if isinstance(stored, Table) else stored
+        if not isinstance(view, View) or not any(name.lower() in view.text.lower() for name in changed):
+            continue
+        text = _Text(before, view, view.text)
+        edits = [(*span, whole_name(after, item)) for span, item in text.others() if item.name in changed]
+        edits += [edit for node, span, item in text.relations() if item.name in changed for edit in _relation_edits(
+            text, node, span, whole_name(after, item), after.objects[item.id].name != item.name)]
+        view = replace(view, text=text.statement.with_replaced(set(edits)))
+        after = after.with_object(replace(stored, materialized=view) if isinstance(stored, Table) else view)
+    return after
