@@ -13,8 +13,8 @@ WRITE: Final[int]
 
 def maps_files_on(file_system: int) -> bool: ...
 def forbid_disk_reads(is_forbidden: bool) -> None:
-    """Sets whether this thread must never wait for the disk. If so, an operation that has to read a file fails with a
-    RuntimeError, and another thread must repeat it."""
+    """Sets whether this thread must never wait for the disk. If so, an operation that has to read what the system has
+    not cached fails with a RuntimeError, and another thread must repeat it."""
 
 class _Lock(Protocol):
     def release(self) -> None: ...

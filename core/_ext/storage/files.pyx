@@ -24,8 +24,24 @@ from .status cimport (BUSY, CLOSED, CORRUPTION, INVALID, LOCKED, NO_MEMORY, NO_O
                       raise_status)
 
 cdef extern from *:
-    "static __thread int phantomdb_forbids_reads;"
+    """
+    #include <sys/uio.h>
+    static __thread int phantomdb_forbids_reads;
+    /* Reads only from the system's page cache. A system or file system that cannot do so fails, as for a miss. */
+    static long phantomdb_read_cached(int descriptor, void *buffer, size_t size, uint64_t offset) {
+    #ifdef RWF_NOWAIT
+        struct iovec part = {buffer, size};
+        return preadv2(descriptor, &part, 1, (off_t) offset, RWF_NOWAIT);
+    #else
+        return -1;
+    #endif
+    }
+    """
     int phantomdb_forbids_reads
+    long phantomdb_read_cached(int descriptor, void *buffer, size_t size, uint64_t offset) noexcept nogil
+
+cdef enum:
+    CACHED_BYTES_MAX = 1 << 16       # that a thread which must not wait reads at a time
 
 cdef extern from "string.h" nogil:
     char *strdup(const char *text) noexcept
@@ -221,8 +237,8 @@ cdef int64_t file_pread(FileHandle *file, void *buffer, size_t size, uint64_t of
 
 
 def forbid_disk_reads(bint is_forbidden):
-    """Sets whether this thread must never wait for the disk. If so, an operation that has to read a file fails with a
-    RuntimeError, and another thread must repeat it."""
+    """Sets whether this thread must never wait for the disk. If so, an operation that has to read what the system has
+    not cached fails with a RuntimeError, and another thread must repeat it."""
     global phantomdb_forbids_reads
     phantomdb_forbids_reads = is_forbidden
 
@@ -230,7 +246,11 @@ def forbid_disk_reads(bint is_forbidden):
 cdef int file_pread_exact(FileHandle *file, void *buffer, size_t size, uint64_t offset) noexcept nogil:
     cdef int64_t done
     if phantomdb_forbids_reads:
-        return BUSY
+        if file.target != NULL or size > CACHED_BYTES_MAX or _enter(file) < 0:
+            return BUSY
+        done = phantomdb_read_cached(file.descriptor, buffer, size, offset)
+        _leave(file, 0, NULL)
+        return 0 if done == <int64_t> size else BUSY
     done = file_pread(file, buffer, size, offset)
     if done < 0:
         return <int> done
