@@ -72,8 +72,8 @@ class Host(Protocol):
         codes "unauthorized", "overloaded", "undefined_database" and "not_leader"."""
 
     def run(self, route: str, work: Callable[[], T], kind: RequestKind = "statement") -> T:
-        """Runs a request: all that uses the session belongs into one. `route` names it in the log and the metrics, so
-        it must be one of a few fixed words. Raises the errors of `work`, and those of the server's limits."""
+        """Runs a request: all that reads or changes rows belongs into one. `route` names it in the log and the metrics,
+        so it must be one of a few fixed words. Raises the errors of `work`, and those of the server's limits."""
 
     def begin(self) -> None:
         """Begins a transaction in answer_at_once(). It refuses with the code "overloaded"."""

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
-from phantomdb.core.query.errors import FeatureNotSupported, SessionTerminated
+from phantomdb.core.query.errors import FeatureNotSupported, SessionTerminated, StatementCancelled
 from phantomdb.core.query.notices import warning
 from phantomdb.core.roles import Role
 
@@ -82,6 +82,8 @@ def signal(session: SessionState, number: int, *, ends: bool) -> bool:
         return False
     if backend.user != session.session_user or session.user != session.session_user:
         session.require(Role.ADMIN, "end the statements of others")
+    if backend is session.backend:
+        raise SessionTerminated if ends else StatementCancelled
     if ends:
         backend.end(SessionTerminated())
     else:

@@ -52,6 +52,10 @@ def _has_rank(type_: Type) -> bool:
     return type_.enumeration is not None or type_.form in _RANKS
 
 
+def _dimensions(type_: Type) -> int:
+    return 0 if type_.element is None else 1 + _dimensions(type_.element)
+
+
 def _as_deep(target: Type, text: str) -> Type:
     """`target` with as many dimensions as the literal `text` has: '{{1,2},{3,4}}'::int[] has two."""
     depth, element = 0, target
@@ -140,6 +144,8 @@ class Builder:
             return typed if source == target else plan.Cast(target, typed, is_explicit)
         if _is_list(expression, target):
             return plan.Cast(target, expression, is_explicit)
+        if is_explicit and target.element is not None:       # ARRAY[ARRAY[1]]::int[] keeps its dimensions
+            target = _as_deep(target, "{" * _dimensions(source))
         if source == target or (coercion.same_shape(source, target) and coercion.without_parameters(target) == target):
             return expression
         context = Context.EXPLICIT if is_explicit else Context.ASSIGNMENT
@@ -169,6 +175,10 @@ class Builder:
 
     def settle(self, expression: plan.Expression) -> plan.Expression:
         """Types an expression whose context asks for no type: a quoted literal becomes text."""
+        if isinstance(expression, plan.Parameter) and expression.index not in self.asked_types:
+            settled = self.cast(expression, TEXT) if is_untyped(expression) else expression
+            self.asked_types.pop(expression.index, None)     # INSERT ... SELECT $1 asks for its type later
+            return settled
         return self.cast(expression, TEXT) if is_untyped(expression) else expression
 
     def assign(self, expression: plan.Expression, target: Type, name: str, position: int | None = None

@@ -62,6 +62,7 @@ class Backend:
         self._handlers: dict[int, Callable[[bytes], None]] = dict(zip(b"QPBDECSF", (
             self._query, self._parse, self._bind, self._describe, self._execute, self._close, self._sync,
             self._function_call), strict=True))
+        self._scope = self._sql.scope
         self._reports.settings()
 
     def handle(self, letter: int, body: bytes, *, is_last: bool) -> None:
@@ -72,26 +73,46 @@ class Backend:
             elif letter in self._handlers and (letter == _SYNC or not self._is_skipping):
                 self._is_simple, self._is_last, self._is_idle = letter in (_QUERY, _FUNCTION_CALL), is_last, False
                 self._handlers[letter](body)
-        except _FATAL:
-            raise
-        except Exception as error:                           # the host has logged it, if it is a fault of ours
-            if getattr(error, "code", "") == "unauthorized":
-                raise
-            self._drop_copy()
-            self._script.clear()
-            self._reports.notices()
-            self._sql.fail()
-            self._output.error(error)
+        except Exception as error:       # noqa: BLE001 - the host has logged it, if it is a fault of ours
+            self._fail(error)
             if self._is_simple or letter == _SYNC:
                 self.ready()
             else:
                 self._is_skipping = True
 
+    def handle_known(self, data: bytes) -> bool:
+        """Answers bytes that are a whole request for a known statement. False: they are not, and nothing was done."""
+        request = self.quick.request(data)
+        if request is None:
+            return False
+        try:
+            if not self._host.run("query", partial(self.quick.run_waiting, request)):
+                return False
+            self._reports.notices()
+            self._output.put(request.out)
+        except Exception as error:       # noqa: BLE001 - as above
+            self._output.put(request.out)
+            self._fail(error)
+        self.ready()
+        return True
+
+    def _fail(self, error: Exception) -> None:
+        """Reports the error of a message, or raises it if the connection must end."""
+        if isinstance(error, _FATAL) or getattr(error, "code", "") == "unauthorized":
+            raise error
+        self._drop_copy()
+        self._script.clear()
+        self._reports.notices()
+        self._sql.fail()
+        self._output.error(error)
+
     def ready(self) -> None:
         """Sends ReadyForQuery."""
         session = self._session
         self._reports.notices()
-        if self._reports.settings():
+        self._reports.settings()
+        if self._scope != (scope := self._sql.scope):
+            self._scope = scope
             self.quick.forget()
         if not session.in_transaction:
             self._portals.clear()
@@ -176,14 +197,13 @@ class Backend:
 
     def _prepared(self, key: bytes | None, text: str, declared: Sequence[int]) -> Prepared:
         """`key`: under which an unnamed statement is kept, since many drivers send it again for each run."""
-        parsed, version = self.quick.parsed, self._session.catalog.version
-        if key is not None and (kept := parsed.get(key)) is not None and kept.version == version:
+        parsed = self.quick.parsed
+        if key is not None and (kept := parsed.get(key)) is not None and kept.is_as_new(self._sql):
             return kept
         statements = self._sql.split(text)
         if len(statements) > 1:
             raise SyntaxFailure("cannot insert multiple commands into a prepared statement")
         prepared = Prepared(self._sql, statements[0] if statements else Statement(""), declared)
-        prepared.version = version
         if key is not None and len(key) <= PARSED_BYTES_MAX:
             if len(parsed) == PARSED_MAX:
                 del parsed[next(iter(parsed))]
@@ -204,8 +224,11 @@ class Backend:
             raise ProtocolViolation
         portal_name, name, formats, raw, result_formats = fields
         names = Fields(portal_name + b"\0" + name + b"\0", self._output.encoding)
-        self._host.run("bind", partial(self._open, names.text(), names.text(), raw, (formats, result_formats)),
-                       "statement" if portal_name else "control")
+        work = partial(self._open, names.text(), names.text(), raw, (formats, result_formats))
+        if portal_name:                                      # its query runs now
+            self._host.run("query", work)
+        else:
+            work()
         self._output.put(BIND_COMPLETE)
 
     def _open(self, portal_name: str, name: str, raw: list[bytes | None], formats: tuple[bytes, bytes]) -> None:

@@ -37,8 +37,9 @@ class PostgresConversation:
         return len(self._received)
 
     def receive(self, data: bytes) -> bytes:
-        self._received += data
         try:
+            if self._received or self._backend is None or not self._backend.handle_known(data):
+                self._received += data
             while self.is_open and self._next():
                 self._output.send_if_large()
             if self._backend is not None:

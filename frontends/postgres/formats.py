@@ -6,11 +6,12 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any
 
 from phantomdb.core.catalog.system.types import TYPES, type_modifier
 from phantomdb.core.query.errors import InvalidParameterValue
-from phantomdb.core.query.values.binary import binary_reader, binary_writer, decoded, shown_oid, shown_type
+from phantomdb.core.query.values.binary import binary_reader, binary_writer, decoded, encoded, shown_oid, shown_type
 from phantomdb.core.query.values.casts import caster, writer
 from phantomdb.core.values import JSON, TEXT, Kind, Type, array
 from phantomdb.frontends.postgres._ext.fields import (
@@ -46,9 +47,10 @@ def depends_on_settings(types: Sequence[Type]) -> bool:
 
 
 class RowFormat:
-    """The rows of a statement as a client gets them. `head` is RowDescription, or NoData. UnicodeEncodeError."""
+    """The rows of a statement as a client gets them. `head` is RowDescription, or NoData. UntranslatableCharacter."""
 
-    def __init__(self, columns: Columns | None, formats: bytes, encoding: str) -> None:
+    def __init__(self, columns: Columns | None, formats: bytes, encoding: str,
+                 origins: Sequence[tuple[int, int]] | None = None) -> None:
         self.columns = columns
         names, types = columns or ((), ())
         flags = binary_flags(formats if columns else TEXT_FORMAT, len(types), "result")
@@ -56,9 +58,10 @@ class RowFormat:
         self.writer = RowWriter([_output(*column, encoding) for column in zip(types, self.oids, flags, strict=True)])
         self.needs_context = depends_on_settings(types)
         self.head = NO_DATA if columns is None else message(b"T", UINT16.pack(len(names)) + b"".join([
-            name.replace("\0", "").encode(encoding) + b"\0" + _COLUMN.pack(
-                0, 0, oid, _length(type_, oid), type_modifier(shown_type(type_)), is_binary)
-            for name, type_, oid, is_binary in zip(names, types, self.oids, flags, strict=True)]))
+            encoded(name.replace("\0", ""), encoding) + b"\0" + _COLUMN.pack(
+                *origin, oid, _length(type_, oid), type_modifier(shown_type(type_)), is_binary)
+            for name, type_, oid, is_binary, origin in zip(
+                names, types, self.oids, flags, origins or [(0, 0)] * len(names), strict=True)]))
 
 
 def _length(type_: Type, oid: int) -> int:
@@ -72,13 +75,23 @@ def _output(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:
         return code, _INTEGERS.get(oid, 0), binary_writer(type_, encoding)
     text = writer(type_)
     code = UTF8 if is_plain else INTEGER if oid in _INTEGERS else BOOLEAN if type_.kind is Kind.BOOL else CALL
-    return code, 0, lambda value: text(value).encode(encoding)
+    return code, 0, lambda value: encoded(text(value), encoding)
 
 
-def value_reader(types: Sequence[Type], oids: Sequence[int], formats: bytes, encoding: str) -> ValueReader:
-    """Reads the parameters of a statement. `oids`: of their types, as the client knows them."""
+def value_reader(types: Sequence[Type], oids: Sequence[int], formats: bytes, encoding: str, *,
+                 keeps_types: bool = False) -> ValueReader:
+    """Reads the parameters of a statement. `oids`: of their types, as the client knows them. `keeps_types`: an array
+    with other dimensions than its type is a ValueError."""
     flags = binary_flags(formats, len(types), "parameter")
-    return ValueReader([_input(*parameter, encoding) for parameter in zip(types, oids, flags, strict=True)])
+    converters = [_input(*parameter, encoding) for parameter in zip(types, oids, flags, strict=True)]
+    return ValueReader([(code, size, partial(_of_type, type_, read) if keeps_types and type_.element else read)
+                        for type_, (code, size, read) in zip(types, converters, strict=True)])
+
+
+def _of_type(type_: Type, read: Callable[[bytes], object], data: bytes) -> object:
+    if type_for(value := read(data), type_) != type_:
+        raise ValueError("the array has other dimensions")
+    return value
 
 
 def _input(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:

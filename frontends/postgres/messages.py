@@ -63,9 +63,6 @@ def error_response(error: Exception, severity: str = "ERROR", encoding: str = "u
     """The field for PostgreSQL's routine has our own code of the error."""
     if isinstance(error, PhantomError):
         state, text, code = _STATES.get(error.code) or sqlstate_of(error), str(error), error.code
-    elif isinstance(error, UnicodeEncodeError):
-        state, code = "22P05", "untranslatable_character"
-        text = f'character {error.object[error.start]!a} has no equivalent in encoding "{encoding}"'
     else:
         state, text, code = "XX000", f"{type(error).__name__}: {error}", PhantomError.code
     more = {letter: getattr(error, name, None) for letter, name in (

@@ -19,11 +19,11 @@ class Output:
         self.data = bytearray()
         self.encoding = "utf-8"
 
-    def put(self, data: bytes) -> None:
+    def put(self, data: bytes | bytearray) -> None:
         self.data += data
 
     def texts(self, letter: bytes, *texts: str, head: bytes = b"") -> None:
-        """A message that consists of texts. UnicodeEncodeError."""
+        """A message that consists of texts."""
         self.data += message(letter, head + "\0".join([*texts, ""]).encode(self.encoding))
 
     def error(self, error: Exception, severity: str = "ERROR") -> None:

@@ -13,7 +13,9 @@ from phantomdb.core.query.values.binary import shown_oid
 from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.postgres.formats import RowFormat, depends_on_settings, type_for, value_reader
 from phantomdb.frontends.postgres.messages import ProtocolViolation, ResultTypeChanged
-from phantomdb.frontends.sql.statements import Columns, Cursor, Description, PreparedStatement, Statement, Statements
+from phantomdb.frontends.sql.statements import (
+    Columns, Cursor, Description, PreparedStatement, Statement, Statements, origins,
+)
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import Result
@@ -34,8 +36,8 @@ class Prepared(PreparedStatement):
         self.oids = [declared[index] if index < len(types) and types[index] is not None else shown_oid(type_)
                      for index, type_ in enumerate(self.types)]
         self.needs_context = depends_on_settings(self.types)
-        self.version = -1                                    # of the catalog, for one that is kept by its text
-        self.has_arrays = any(type_.kind is Kind.ARRAY for type_ in self.types)
+        self._made_in = sql.session.catalog.version, sql.scope
+        self._has_arrays = any(type_.kind is Kind.ARRAY for type_ in self.types)
         self._description = Description(statement, (), None) if self.is_empty else sql.describe(statement, self.types)
         self._readers: dict[tuple[bytes, str], ValueReader] = {}
         self._formats: dict[tuple[bytes, str], RowFormat] = {}
@@ -47,16 +49,23 @@ class Prepared(PreparedStatement):
         if self.is_empty:
             return before
         now = sql.describe(self.statement, self.types)
-        if now.bound is None or now.bound is not before.bound:
+        if now.bound is not before.bound or (now.bound is None and (now.columns or before.columns)):
             if now.bound is not None and _shown(now.columns) != _shown(before.columns):
                 raise ResultTypeChanged
             self._description = now
             self._formats.clear()
         return self._description
 
+    def is_as_new(self, sql: Statements) -> bool:
+        """Whether parsing its text again would give the same."""
+        try:
+            return self._made_in == (sql.session.catalog.version, sql.scope) and bool(self.described(sql))
+        except ResultTypeChanged:                            # a collection has other fields now
+            return False
+
     def for_values(self, sql: Statements, values: Sequence[Any]) -> Description | None:
         """Another description, if an array among the values has other dimensions than its type."""
-        if not self.has_arrays:
+        if not self._has_arrays:
             return None
         types = tuple(map(type_for, values, self.types))
         return None if types == self.types else sql.describe(self.statement, types)
@@ -71,12 +80,17 @@ class Prepared(PreparedStatement):
             reader = self._readers[formats, encoding] = value_reader(self.types, self.oids, formats, encoding)
         return reader
 
+    def flat_reader(self, formats: bytes) -> ValueReader:
+        """One for UTF-8 that refuses arrays for which for_values() has another description."""
+        return value_reader(self.types, self.oids, formats, "utf-8", keeps_types=True)
+
     def row_format(self, formats: bytes, encoding: str) -> RowFormat:
         """Of the last result of described()."""
         if (form := self._formats.get((formats, encoding))) is None:
             if len(self._formats) == FORMATS_MAX:
                 self._formats.clear()
-            form = self._formats[formats, encoding] = RowFormat(self._description.columns, formats, encoding)
+            form = self._formats[formats, encoding] = RowFormat(
+                self._description.columns, formats, encoding, origins(self._description))
         return form
 
 

@@ -1,7 +1,8 @@
-"""Statements that the server's loop answers itself, since a thread would cost several times as much as they do.
+"""Statements that have run before in this session, and need none of the work of Parse, Bind and Describe again.
 
-These are the fast statements of SQL that have run before in this session: reads of a few rows, changes of a few rows
-inside a transaction, and BEGIN. This module learns them; _ext/quick_queries.pyx runs them.
+The server's loop answers some of them itself, since a thread would cost several times as much as they do: reads of a
+few rows, changes of a few rows inside a transaction, and BEGIN. This module learns them; _ext/quick_queries.pyx runs
+them.
 """
 from __future__ import annotations
 
@@ -37,20 +38,20 @@ class Quick(QuickQueries):
         key, description = formats + b"," + result_formats, portal.description
         known = prepared.known.get(key)
         if (known is not None and known.source is description and known.epoch == self.epoch) or (
-                description.parameters is not prepared.types or prepared.has_arrays or self._sql.encoding != "utf-8"):
+                description.parameters is not prepared.types or self._sql.encoding != "utf-8"):
             return
-        shortcut = self._beginning(description.statement) or self._sql.shortcut(description)
+        shortcut = self._control(description.statement, tag) or self._sql.shortcut(description)
         if shortcut is not None:
             if len(prepared.known) == FORMATS_MAX:
                 prepared.known.clear()
             known = prepared.known[key] = self._known(shortcut, portal.form, tag, prepared.needs_context)
-            known.source, known.reader = description, prepared.reader(formats, len(prepared.types), "utf-8")
+            known.source, known.reader = description, prepared.flat_reader(formats)
 
     def learn_text(self, text: str, statement: Statement, form: RowFormat, tag: str) -> None:
         """Called when a Query of one statement has run."""
         if len(text) > TEXT_CHARACTERS_MAX or self._sql.encoding != "utf-8":
             return
-        shortcut = self._beginning(statement) or self._sql.text_shortcut(text)
+        shortcut = self._control(statement, tag) or self._sql.text_shortcut(text)
         if shortcut is None:
             return
         if len(self.texts) + len(self.shapes) >= TEXTS_MAX:
@@ -67,8 +68,10 @@ class Quick(QuickQueries):
         return Known(*shortcut, None if form.columns is None else form.writer, form.head,
                      b"INSERT 0" if tag == "INSERT" else tag.encode(), needs_context or form.needs_context, self.epoch)
 
-    def _beginning(self, statement: Statement) -> Shortcut | None:
-        return Shortcut(self._begin, False, ()) if statement.text.upper() == "BEGIN" else None
+    def _control(self, statement: Statement, tag: str) -> Shortcut | None:
+        """That of BEGIN, COMMIT or ROLLBACK without options. A transaction that the loop begins must be counted."""
+        shortcut = self._sql.control_shortcut(statement, tag)
+        return shortcut._replace(run_at_once=self._begin) if shortcut is not None and tag == "BEGIN" else shortcut
 
     def _begin(self, session: Session, _values: Sequence[Any]) -> Result | None:
         if session.in_transaction:

@@ -36,18 +36,17 @@ class Reports:
                 output.put(notice_response(notice, output.encoding))
         session.notices.clear()
 
-    def settings(self) -> bool:
-        """Sends ParameterStatus for each value that has changed. False: no setting has changed at all."""
+    def settings(self) -> None:
+        """Sends ParameterStatus for each value that has changed."""
         session, output = self._session, self._output
-        if self._seen == (session.settings, session.scope, session.user, session.role):
-            return False
-        self._seen = dict(session.settings), session.scope, session.user, session.role
+        if self._seen == (session.settings, session.user, session.role):
+            return
+        self._seen = dict(session.settings), session.user, session.role
         output.encoding = self._sql.encoding
         for name in REPORTED:
             if (value := self._sql.setting(name)) != self._reported.get(name):
                 self._reported[name] = value
                 output.put(message(b"S", f"{name}\0{value}\0".encode(output.encoding, "replace")))
-        return True
 
     @property
     def _listener(self) -> Listener | None:

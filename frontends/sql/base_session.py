@@ -164,7 +164,7 @@ class BaseSqlSession(ABC):
         types, names = passed_types(parameters)
         key: tuple[Any, ...] = (statement.text, types, names, catalog.version, self.session.name, self.session.scope)
         if is_typed := isinstance(parameters, TypedValues):
-            key = (*key, TypedValues)
+            key = (*key, TypedValues, *[type_.aliases for type_ in types])
         same: dict[int, int] = {}
         if self._plans.bound.get(key, self) is None:
             same = equal_parameters(statement.parameters, parameters)

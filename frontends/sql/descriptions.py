@@ -12,10 +12,12 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.text import sql_text
+from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import IndeterminateDatatype, QueryError, StatementTooComplex, SyntaxFailure
+from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.values.coercion import without_parameters
-from phantomdb.core.values import JSON, NULL, TEXT, Kind, Type
+from phantomdb.core.values import JSON, NULL, TEXT, Kind, Type, array
 from phantomdb.frontends.sql import clauses, cursors, settings
 from phantomdb.frontends.sql.expressions import ExpressionBinder
 from phantomdb.frontends.sql.parameters import TypedValues, parameter_types
@@ -60,8 +62,17 @@ def parameters_of(sql: BaseSqlSession, statement: Statement, declared: Sequence[
                 if index not in places:
                     raise IndeterminateDatatype(f"could not determine data type of parameter ${index + 1}")
                 types[index] = asked.get(places[index])
-    return tuple([TEXT if type_ is None or type_.kind in (Kind.NULL, Kind.ANY) else without_parameters(type_)
-                  for type_ in types])
+    return tuple(map(_unlimited, types))
+
+
+def _unlimited(type_: Type | None) -> Type:
+    """The type of a parameter: without a length or a precision, which the statement applies where it has to."""
+    if type_ is None or type_.kind in (Kind.NULL, Kind.ANY):
+        return TEXT
+    if type_.element is not None and not type_.alias:
+        return array(_unlimited(type_.element))
+    is_varchar = type_.length is not None and not (type_.form or type_.is_padded or type_.alias)
+    return Type(Kind.TEXT, alias="varchar") if is_varchar else without_parameters(type_)
 
 
 def _asked_types(sql: BaseSqlSession, statement: Statement, types: Sequence[Type]) -> dict[int, Type]:
@@ -119,6 +130,27 @@ def describe(sql: BaseSqlSession, statement: Statement, parameters: tuple[Type, 
     except RecursionError:
         raise StatementTooComplex from None
     return Description(statement, parameters, _columns(bound.statement), bound)
+
+
+def origins(description: Description) -> list[tuple[int, int]] | None:
+    """For each column of a query, the oid of its table and its number there; zeros if it is computed."""
+    query = None if description.bound is None else description.bound.statement
+    if not isinstance(query, plan.Query):
+        return None
+    parts = list(walk(query.plan))
+    stored = {item.column.id: (oid(scan.table), item.source) for scan in parts if isinstance(scan, plan.Scan)
+              for item in scan.columns if isinstance(item.source, int) and item.source > 0}
+    renamed = {item.column.id: item.expression.id for project in parts if isinstance(project, plan.Project)
+               for item in project.items if isinstance(item.expression, plan.Column)}
+
+    def origin(number: int) -> tuple[int, int]:
+        for _ in renamed:
+            if renamed.get(number, number) == number:
+                break
+            number = renamed[number]
+        return stored.get(number, (0, 0))
+
+    return [origin(column.id) for column in query.columns]
 
 
 def _columns(statement: plan.Statement) -> Columns | None:

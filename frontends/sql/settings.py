@@ -43,6 +43,7 @@ LEVELS: dict[str, Isolation] = {
     "read committed": "read committed", "read uncommitted": "read committed"}
 SHOWN_LEVELS: dict[Isolation, str] = {"serializable": "serializable", "snapshot": "repeatable read",
                                       "read committed": "read committed"}
+_UNCOMMITTED = "read uncommitted"        # it is "read committed", and only shown as it was set
 
 _TRUE, _FALSE = {"on", "true", "yes", "1", "t", "y"}, {"off", "false", "no", "0", "f", "n"}
 _MILLISECONDS = {"us": 0.001, "ms": 1, "s": 1000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
@@ -121,7 +122,7 @@ def _level(text: str) -> str:
     word = " ".join(text.lower().split())
     if word not in LEVELS:
         raise InvalidParameterValue(f'invalid value for parameter "transaction_isolation": "{text}"')
-    return SHOWN_LEVELS[LEVELS[word]]
+    return word if word == _UNCOMMITTED else SHOWN_LEVELS[LEVELS[word]]
 
 
 def _no_role(text: str) -> str:
@@ -244,6 +245,7 @@ SETTINGS: dict[str, Setting] = {
     "phantomdb.executor": Setting("auto", partial(_one_of, "phantomdb.executor", ("auto", "row", "vector")),
                                   "which executor runs queries; row refuses those that it cannot run",
                                   _executor),
+    "password_encryption": _only("password_encryption", "scram-sha-256", "no effect: clients log in by keys"),
     "role": Setting("none", _no_role, "there is one for each session"),
     "row_security": _switch("row_security", "on", "no effect"),
     "search_path": Setting("public", _anything, "schemas in which names are looked up", _search_path),
@@ -268,9 +270,14 @@ SETTINGS: dict[str, Setting] = {
 def value_of(session: Session, name: str) -> str:
     """The value that SHOW gives. UndefinedObject."""
     if name == "transaction_isolation":
-        return SHOWN_LEVELS[session.isolation]
+        asked = session.settings.get(name) or session.settings.get(f"default_{name}")
+        is_uncommitted = asked == _UNCOMMITTED and session.isolation == LEVELS[_UNCOMMITTED]
+        return _UNCOMMITTED if is_uncommitted else SHOWN_LEVELS[session.isolation]
+    if name == "transaction_deferrable":
+        return session.settings.get(name) or value_of(session, f"default_{name}")
     if name == "transaction_read_only":
-        return "on" if session.is_read_only else "off"
+        return value_of(session, f"default_{name}") if not session.in_transaction else (
+            "on" if session.is_read_only else "off")
     if name == "session_authorization":
         return session.user
     if name == "is_superuser":
@@ -293,7 +300,7 @@ def set_value(session: Session, name: str, value: str | None, *, is_local: bool 
         setting = Setting("", _anything, "the program's own")
     if setting.is_fixed:
         raise InvalidParameterValue(f'parameter "{name}" cannot be changed')
-    if name in ("transaction_isolation", "transaction_read_only"):
+    if name in ("transaction_isolation", "transaction_read_only", "transaction_deferrable"):
         _set_transaction(session, name, setting, value)
         return
     configuration = session.configuration if isinstance(session.configuration, SessionConfiguration) else None
@@ -351,11 +358,19 @@ def _set_transaction(session: Session, name: str, setting: Setting, value: str |
         return
     if name == "transaction_isolation":
         session.set_isolation(session.default_isolation if value is None else LEVELS[setting.check(value)])
+    if name != "transaction_read_only":
+        _show_as(session, name, setting.check(value or value_of(session, f"default_{name}")))
         return
     only_reads = setting.check(value or "off") == "on"
     if session.is_read_only and not only_reads:
         raise InvalidTransactionState("cannot set transaction read-write mode inside a read-only transaction")
     session.is_read_only = only_reads
+
+
+def _show_as(session: Session, name: str, value: str) -> None:
+    """Keeps a mode of the open transaction that has no effect, for SHOW."""
+    if value_of(session, name) != value:
+        session.configure(lambda: session.settings.__setitem__(name, value), is_local=True)
 
 
 # Names that are not shown in lower case.
@@ -473,6 +488,8 @@ def begin(session: Session, modes: list[Node]) -> None:
     level, read_only = options.get("transaction_isolation"), options.get("transaction_read_only")
     session.begin(None if level is None else LEVELS[level],
                   read_only=None if read_only is None else is_true(read_only, "transaction_read_only"))
+    for name in options.keys() - {"transaction_read_only"}:
+        _show_as(session, name, SETTINGS[name].check(options[name]))
 
 
 def _written_value(name: str, nodes: list[Node]) -> str:

@@ -10,27 +10,31 @@ This module is part of the published interface (docs/frontends.md).
 from __future__ import annotations
 
 import copy
+import datetime
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
-from typing import IO, TYPE_CHECKING, Any, Literal, NamedTuple
+from typing import IO, TYPE_CHECKING, Any, Literal, NamedTuple, cast
 
 from phantomdb.core._ext.rows.row_reads import RangeQuery
 from phantomdb.core._ext.text.sql_text import lift
-from phantomdb.core.catalog.objects import Domain
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of
 from phantomdb.core.catalog.system.types import TYPES
+from phantomdb.core.query import context
 from phantomdb.core.query.errors import (
     FeatureNotSupported, NoActiveTransaction, SyntaxFailure, TransactionAborted, UndefinedObject,
 )
+from phantomdb.core.query.fast.control import Control
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
 from phantomdb.core.query.notices import warning
 from phantomdb.core.query.result import Result
+from phantomdb.core.query.values.time_zones import zone_named
 from phantomdb.core.values import Composite, Enumeration, Type, array, composed, enumerated
 from phantomdb.frontends.sql import cursors, descriptions, settings
 from phantomdb.frontends.sql.base_session import PreparedStatement
 from phantomdb.frontends.sql.cursors import Cursor
 from phantomdb.frontends.sql.datatypes import type_named
-from phantomdb.frontends.sql.descriptions import Columns, Description
+from phantomdb.frontends.sql.descriptions import Columns, Description, origins
 from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.parse import Statement, part, split
 
@@ -39,21 +43,25 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.frontend import SqlSession
 
 __all__ = ["Columns", "CopyStream", "Cursor", "Description", "PreparedStatement", "Shortcut", "Statement", "Statements",
-           "lift"]
+           "lift", "origins"]
 
 _Control = Literal["", "begin", "end", "savepoint", "rollback to", "alone"]
 _CONTROLS: dict[str, _Control] = {
     "TRANS_STMT_BEGIN": "begin", "TRANS_STMT_START": "begin", "TRANS_STMT_COMMIT": "end", "TRANS_STMT_ROLLBACK": "end",
     "TRANS_STMT_SAVEPOINT": "savepoint", "TRANS_STMT_RELEASE": "savepoint", "TRANS_STMT_ROLLBACK_TO": "rollback to"}
+_PLAIN_CONTROLS = {"BEGIN": "BEGIN", "COMMIT": "COMMIT", "END": "COMMIT", "ROLLBACK": "ROLLBACK"}
 _UNKNOWN = 705
 
 
 class Shortcut(NamedTuple):
-    """A way to run a statement that neither waits nor takes long. `run(session, values)` gives the result, or None if
-    nothing has happened and the statement needs the general path. A change may only run so inside a transaction.
-    `places`: which of the statement's parameters, or of the constants that lift() finds, are the values."""
+    """A way to run a statement again with little work. Its functions take the session and the values, and give the
+    result, or None if nothing has happened and the statement needs the general path.
+
+    `run_at_once` neither waits nor takes long; a change may only run so inside a transaction. `places`: which of the
+    statement's parameters, or of the constants that lift() finds, are the values."""
 
     run: Callable[[Any, Sequence[Any]], Result | None]
+    run_at_once: Callable[[Any, Sequence[Any]], Result | None] | None
     is_change: bool
     places: tuple[int, ...]
 
@@ -77,6 +85,7 @@ class Statements:
         self._sql: SqlSession = session.frontend("sql")
         self.prepared: dict[str, PreparedStatement] = self._sql.prepared     # those of PREPARE, too
         self.is_implicit = False
+        self._scope: tuple[object, object] = None, None
 
     # ---------------------------------------------------------------- settings
 
@@ -102,7 +111,7 @@ class Statements:
 
     def context(self) -> AbstractContextManager[None]:
         """Values are converted to text and back inside it: their forms depend on the time zone and the catalog."""
-        return self._sql.binding(self._sql.names())
+        return context.use(cast("context.StatementContext", _Conversion(self.session)))
 
     # ---------------------------------------------------------------- describing
 
@@ -234,7 +243,9 @@ class Statements:
         if not self.is_query(statement):
             return None
         self.begin()
-        return cursors.declare(self._sql, name, statement, descriptions.typed(description, values))
+        query = statement.inner(statement.node)
+        query.text += " "                                    # plans are found by text, and a cursor's has more columns
+        return cursors.declare(self._sql, name, query, descriptions.typed(description, values))
 
     def cursor(self, name: str) -> Cursor | None:
         cursor = self.session.cursors.get(name)
@@ -261,23 +272,63 @@ class Statements:
     # ---------------------------------------------------------------- shortcuts
 
     def shortcut(self, description: Description) -> Shortcut | None:
-        """It holds until the session's settings change."""
+        """It holds while `scope` is the same."""
         bound = description.bound
-        return None if bound is None else self._shortcut(bound.fast, bound.keys)
+        shortcut = None if bound is None else self._shortcut(bound.fast, bound.keys)
+        if shortcut is None or description.columns is not None or sorted(shortcut.places) != list(
+                range(len(description.parameters))):
+            return shortcut
+        # The client has been told nothing that a new plan could change, so this never needs to give up.
+        order = [shortcut.places.index(key) for key in range(len(shortcut.places))]
+        return shortcut._replace(run=lambda _, values: self.run(description, [values[place] for place in order]))
 
     def text_shortcut(self, text: str) -> Shortcut | None:
         """The same for a text that has just run, and for all that have its shape (lift()) and differ from it only in
         the values of the constants at `places`, not in their classes."""
         found = self._sql.known_by_shape(text)
-        return None if found is None else self._shortcut(*found)
+        return None if found is None or isinstance(found[0], Control) else self._shortcut(*found)
+
+    def control_shortcut(self, statement: Statement, tag: str) -> Shortcut | None:
+        """That of BEGIN, COMMIT or ROLLBACK without options, which has run with this tag."""
+        is_plain = _PLAIN_CONTROLS.get(statement.text.upper() if len(statement.text) < 10 else "") == tag
+        return self._shortcut(Control(tag), ()) if is_plain else None
 
     def _shortcut(self, fast: FastStatement | None, places: Sequence[int | str]) -> Shortcut | None:
-        if self.session.only_executor is not None or fast is None or type(fast) not in (FastRead, FastChange):
+        session = self.session
+        if fast is None or session.only_executor is not None or not session.engine.shortcuts.are_on:
             return None
+        at_once = fast if type(fast) in (FastRead, FastChange) else None
         if isinstance(fast, FastRead) and isinstance(read := fast.read, RangeQuery):
-            fast = copy.copy(fast)
-            fast.read = read.few
-        return Shortcut(fast.run, isinstance(fast, FastChange), tuple(map(int, places)))
+            at_once = few = copy.copy(fast)
+            few.read = read.few
+        return Shortcut(fast.run, None if at_once is None else at_once.run, isinstance(fast, FastChange),
+                        tuple(map(int, places)))
+
+    @property
+    def scope(self) -> object:
+        """What the meaning of a text depends on, beside the catalog. With temporary tables an equal value of the
+        session's own may mean something else."""
+        session = self.session
+        if session.scope is not self._scope[0]:
+            self._scope = session.scope, object() if TEMPORARY_SCHEMA in session.search_path else None
+        return self._scope, session.only_executor, session.settings.get("client_encoding")
+
+
+class _Conversion:
+    """A statement's context (core/query/context.py) that computes only what a conversion asks for."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self.search_path, self.timezone = session.scope[:2]
+
+    @property
+    def zone(self) -> datetime.tzinfo:
+        return zone_named(self.timezone)
+
+    def __getattr__(self, name: str) -> object:
+        session = self._session
+        return getattr(context.StatementContext(timezone=self.timezone, database=session.name, role=session.role,
+                                                search_path=self.search_path, catalog=session.catalog), name)
 
 
 def _control(statement: Statement) -> _Control:

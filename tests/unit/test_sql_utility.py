@@ -43,7 +43,7 @@ def show(sql: SqlSession, name: str) -> Any:
     ("BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY", "repeatable read", "on"),
     ("START TRANSACTION ISOLATION LEVEL SNAPSHOT READ WRITE", "repeatable read", "off"),
     ("BEGIN ISOLATION LEVEL READ COMMITTED", "read committed", "off"),
-    ("BEGIN TRANSACTION ISOLATION LEVEL READ UNCOMMITTED NOT DEFERRABLE", "read committed", "off"),
+    ("BEGIN TRANSACTION ISOLATION LEVEL READ UNCOMMITTED NOT DEFERRABLE", "read uncommitted", "off"),
     ("BEGIN READ ONLY DEFERRABLE", "serializable", "on"),
 ])
 def test_begin(sql: SqlSession, text: str, isolation: str, is_read_only: str) -> None:

@@ -18,7 +18,7 @@ from uuid import UUID
 from phantomdb.core.catalog.system.types import type_oid
 from phantomdb.core.query.errors import (
     ArraySubscriptError, CharacterNotInRepertoire, DatatypeMismatch, DatetimeOutOfRange, FeatureNotSupported,
-    InvalidBinaryRepresentation,
+    InvalidBinaryRepresentation, UntranslatableCharacter,
 )
 from phantomdb.core.query.values import casts, forms, moments, numbers
 from phantomdb.core.query.values.infinite import Infinite, infinite
@@ -54,6 +54,15 @@ def decoded(data: bytes, encoding: str = "utf-8") -> str:
     raise CharacterNotInRepertoire(f'invalid byte sequence for encoding "{encoding.upper()}": 0x{wrong:02x}')
 
 
+def encoded(text: str, encoding: str) -> bytes:
+    """Text for a client. UntranslatableCharacter."""
+    try:
+        return text.encode(encoding)
+    except UnicodeEncodeError as error:
+        raise UntranslatableCharacter(f'character {text[error.start]!a} has no equivalent in encoding '
+                                      f'"{encoding.upper()}"') from None
+
+
 def shown_oid(type_: Type) -> int:
     """The id under which values of a type travel. Those of `any` and of no type travel as text."""
     return type_oid(shown_type(type_))
@@ -79,7 +88,7 @@ def _sized(data: bytes | None) -> bytes:
 # -------------------------------------------------------------------- writing
 
 def binary_writer(type_: Type, encoding: str = "utf-8") -> Writer:
-    """The function raises UnicodeEncodeError if `encoding` lacks a character."""
+    """The function raises UntranslatableCharacter if `encoding` lacks a character."""
     if type_.kind is Kind.ARRAY and not type_.form:
         return _array_writer(type_, encoding)
     if type_.composite is not None:
@@ -98,7 +107,7 @@ def binary_writer(type_: Type, encoding: str = "utf-8") -> Writer:
     if oid == _CHAR:
         return lambda value: value.encode()[:1] or b"\0"
     version = b"\1" if oid == _JSONB else b""
-    return lambda value: version + text(value).encode(encoding)
+    return lambda value: version + encoded(text(value), encoding)
 
 
 def _numeric_bytes(text: str) -> bytes:

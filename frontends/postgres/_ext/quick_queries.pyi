@@ -1,23 +1,32 @@
 """Known statements, from the client's bytes to those of the answer."""
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
-from typing import Any
+from typing import Any, TypeAlias
 
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.session import Session
 from phantomdb.frontends.postgres._ext.fields import RowWriter, ValueReader
 
+_Run: TypeAlias = Callable[[Any, Sequence[Any]], Result | None]
+
 class Known:
-    """A Shortcut (its first three arguments) with what its answer needs. `writer` None: it gives no rows."""
+    """A Shortcut (its first four arguments) with what its answer needs. `writer` None: it gives no rows."""
 
     source: object
     """What it was learned from: a description, or the constants of a text."""
     reader: ValueReader | None
-    def __init__(self, run: Callable[[Any, Sequence[Any]], Result | None], is_change: bool, places: tuple[int, ...],
+    def __init__(self, run: _Run, run_at_once: _Run | None, is_change: bool, places: tuple[int, ...],
                  writer: RowWriter | None, head: bytes, tag: bytes, needs_context: bool, epoch: int) -> None: ...
     @property
     def epoch(self) -> int:
         """It is valid while QuickQueries has the same."""
+
+class Request:
+    """A known statement with its values."""
+
+    @property
+    def out(self) -> bytearray:
+        """Its answer so far, in whole messages."""
 
 class QuickQueries:
     """`named` has instances of `prepared_class`, whose dict `known` is by the formats of Bind. `context` gives the
@@ -37,4 +46,9 @@ class QuickQueries:
     def forget(self) -> None:
         """Forgets all that was learned: the same texts may mean something else now."""
     def answer(self, data: bytes) -> bytes | None:
-        """The answer to these bytes. None: they need the general path, and nothing has happened."""
+        """The answer to these bytes. None: they need a thread, and nothing has happened."""
+    def request(self, data: bytes) -> Request | None:
+        """None: these bytes are not exactly one known request."""
+    def run_waiting(self, request: Request) -> bool:
+        """Completes its answer, but for ReadyForQuery. False: it needs the general path, and nothing has happened.
+        Raises the errors of the statement."""

@@ -3,8 +3,8 @@
     Query "SELECT a FROM t WHERE id = 7"          ->  its shape and constants  ->  a fast statement  ->  DataRow, ...
     [Parse] Bind [Describe] Execute Sync          ->  its formats and values   ---^
 
-It takes only bytes that are exactly one such request, and neither fails nor waits. Everything else is left to
-backend.py, and nothing has happened then.
+It takes only bytes that are exactly one such request. answer() neither fails nor waits; run_waiting() may do both.
+Everything else is left to backend.py, and nothing has happened then.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -15,8 +15,7 @@ from .fields cimport RowWriter, ValueReader, bind_fields, digits_of, grown, load
 
 cdef enum:
     HEAD_BYTES = 5
-    READ_BYTES_MAX = 1 << 14         # of a request
-    CHANGE_BYTES_MAX = 4096          # large values are synced at once, and that takes time
+    AT_ONCE_BYTES_MAX = 4096         # of a request; large values are synced at once, and that takes time
     DIGITS_BYTES = 24
 
 cdef bytes PARSE_COMPLETE = b"1\0\0\0\4", BIND_COMPLETE = b"2\0\0\0\4", SUSPENDED = b"s\0\0\0\4"
@@ -26,7 +25,7 @@ cdef bytes DESCRIBE_PORTAL = b"D\0\0\0\6P\0", EXECUTE = b"E\0\0\0\x09\0", SYNC =
 
 @cython.final
 cdef class Known:
-    cdef object run
+    cdef object run, run_at_once
     cdef bint is_change, needs_context
     cdef tuple places
     cdef RowWriter writer
@@ -35,10 +34,27 @@ cdef class Known:
     cdef public object source
     cdef public ValueReader reader
 
-    def __init__(self, run, bint is_change, tuple places not None, RowWriter writer, bytes head not None,
+    def __init__(self, run, run_at_once, bint is_change, tuple places not None, RowWriter writer, bytes head not None,
                  bytes tag not None, bint needs_context, long epoch):
-        self.run, self.is_change, self.places, self.writer = run, is_change, places, writer
-        self.head, self.tag, self.needs_context, self.epoch = head, tag, needs_context, epoch
+        self.run, self.run_at_once, self.is_change, self.places = run, run_at_once, is_change, places
+        self.writer, self.head, self.tag, self.needs_context, self.epoch = writer, head, tag, needs_context, epoch
+
+
+@cython.final
+@cython.freelist(4)
+cdef class Request:
+    cdef Known known
+    cdef list given                  # the constants of a text, or the bytes of parameters
+    cdef bint is_simple
+    cdef long long limit
+    cdef object unnamed              # the unnamed statement afterwards
+    cdef readonly bytearray out
+
+
+cdef inline Request request_for(Known known, list given, bint is_simple):
+    cdef Request request = Request.__new__(Request)
+    request.known, request.given, request.is_simple, request.out = known, given, is_simple, bytearray()
+    return request
 
 
 cdef inline int append(bytearray out, bytes data) except -1:
@@ -100,118 +116,129 @@ cdef class QuickQueries:
         self.shapes.clear()
 
     def answer(self, bytes data not None):
-        cdef const char *at = PyBytes_AS_STRING(data)
-        cdef Py_ssize_t size = PyBytes_GET_SIZE(data)
-        if not self.is_ready or not HEAD_BYTES < size <= READ_BYTES_MAX:
+        cdef Request request = self.request(data) if PyBytes_GET_SIZE(data) <= AT_ONCE_BYTES_MAX else None
+        if request is None or request.known.run_at_once is None or (
+                request.known.is_change and self.session.rows is None) or not self.run(request, False):
             return None
-        return self.simple(at, at + size) if at[0] == c'Q' else self.extended(at, at + size)
+        append(request.out, IDLE if self.session.rows is None else IN_TRANSACTION)
+        return bytes(request.out)
 
-    cdef bytes simple(self, const char *at, const char *end):
-        cdef Known known
-        cdef list constants = []
-        cdef bytearray out = bytearray()
-        if end_of(at, end, c'Q') != end or memchr(at + <int> HEAD_BYTES, 0, end - at - HEAD_BYTES) != end - 1:
+    def run_waiting(self, Request request not None):
+        return self.run(request, True)
+
+    # ---------------------------------------------------------------- reading the request
+
+    cpdef Request request(self, bytes data):
+        cdef const char *at = PyBytes_AS_STRING(data)
+        cdef Py_ssize_t size = len(data)
+        if not self.is_ready or size <= HEAD_BYTES:
             return None
         try:
-            text = PyUnicode_DecodeUTF8(at + <int> HEAD_BYTES, end - at - HEAD_BYTES - 1, NULL)
-            known = self.texts.get(text)
-            if known is None:
-                if not self.shapes or (lifted := self.lift(text)) is None:
-                    return None
-                shape, constants, rows = lifted
-                known = self.shapes.get(shape)
-                if known is None or rows is not None or not has_shape_of(constants, known):
-                    return None
-        except Exception:                                    # the general path meets it again, and reports it
+            return self.simple(at, at + size) if at[0] == c'Q' else self.extended(at, at + size)
+        except UnicodeDecodeError:                           # the general path meets it again, and reports it
             return None
-        if known.writer is not None:
-            append(out, known.head)
-        return self.finish(known, constants, False, 0, end - at, out, None)
 
-    cdef bytes extended(self, const char *at, const char *end):
-        cdef Py_ssize_t size = end - at
+    cdef Request simple(self, const char *at, const char *end):
+        cdef Known known
+        cdef list constants = []
+        if end_of(at, end, c'Q') != end or memchr(at + <int> HEAD_BYTES, 0, end - at - HEAD_BYTES) != end - 1:
+            return None
+        text = PyUnicode_DecodeUTF8(at + <int> HEAD_BYTES, end - at - HEAD_BYTES - 1, NULL)
+        known = self.texts.get(text)
+        if known is None:
+            if not self.shapes or (lifted := self.lift(text)) is None:
+                return None
+            shape, constants, rows = lifted
+            known = self.shapes.get(shape)
+            if known is None or rows is not None or not has_shape_of(constants, known):
+                return None
+        return request_for(known, constants, True)
+
+    cdef Request extended(self, const char *at, const char *end):
         cdef const char *stop = end_of(at, end, c'P')
-        cdef bytearray out = bytearray()
+        cdef bint is_parsed = stop != NULL, is_described
         cdef object unnamed = self.unnamed
-        cdef bint is_described
         cdef long long limit
         cdef tuple fields
         cdef Known known
-        if stop != NULL:
+        cdef Request request
+        if is_parsed:
             unnamed = self.parsed.get(PyBytes_FromStringAndSize(at + <int> HEAD_BYTES, stop - at - HEAD_BYTES))
-            if unnamed is None:
-                return None
-            append(out, PARSE_COMPLETE)
             at = stop
         stop = end_of(at, end, c'B')
         if stop == NULL or (fields := bind_fields(at + <int> HEAD_BYTES, stop)) is None or fields[0] or (
-                out and fields[1]):
+                is_parsed and fields[1]):
             return None
         is_described = skip(&stop, end, DESCRIBE_PORTAL)
         if not skip(&stop, end, EXECUTE) or end - stop != 4 + HEAD_BYTES:
             return None
         limit = load(stop, 4)
         stop += 4
-        try:
-            prepared = self.named.get((<bytes> fields[1]).decode()) if fields[1] else unnamed
-        except UnicodeDecodeError:
-            return None
+        prepared = self.named.get((<bytes> fields[1]).decode()) if fields[1] else unnamed
         if not skip(&stop, end, SYNC) or type(prepared) is not self.prepared_class:
             return None
         known = (<dict> prepared.known).get(<bytes> fields[2] + b"," + <bytes> fields[4])
-        if known is None or known.epoch != self.epoch:
+        if known is None or known.epoch != self.epoch or (
+                limit > 0 and known.writer is not None and self.session.rows is not None):   # it might be continued
             return None
-        append(out, BIND_COMPLETE)
+        request = request_for(known, fields[3], False)
+        request.limit, request.unnamed = limit, unnamed
+        if is_parsed:
+            append(request.out, PARSE_COMPLETE)
+        append(request.out, BIND_COMPLETE)
         if is_described:
-            append(out, known.head)
-        return self.finish(known, fields[3], True, limit, size, out, unnamed)
+            append(request.out, known.head)
+        return request
 
-    cdef bytes finish(self, Known known, list given, bint are_raw, long long limit, Py_ssize_t size, bytearray out,
-                      object unnamed):
-        """Runs the statement, and completes the answer in `out`. `unnamed` is the unnamed statement afterwards."""
-        cdef bint is_inside = self.session.rows is not None, has_run
-        if known.is_change and (not is_inside or size > CHANGE_BYTES_MAX):
-            return None
-        if limit > 0 and is_inside and known.writer is not None:         # its portal might be continued
-            return None
-        if known.needs_context:
-            with self.context():
-                has_run = self.run(known, given, are_raw, limit, out)
-        else:
-            has_run = self.run(known, given, are_raw, limit, out)
-        if not has_run:
-            return None
-        self.unnamed = unnamed
-        if self.portals:
-            self.portals.pop("", None)
-        append(out, IDLE if self.session.rows is None else IN_TRANSACTION)
-        return bytes(out)
+    # ---------------------------------------------------------------- running it
 
-    cdef bint run(self, Known known, list given, bint are_raw, long long limit, bytearray out) except -1:
-        cdef list rows
+    cdef bint run(self, Request request, bint waits) except -1:
+        """Completes the answer, up to ReadyForQuery. False: nothing has happened."""
+        cdef Known known = request.known
+        cdef list given = request.given
         try:
-            if are_raw:
-                given = known.reader.read(given)
-            result = known.run(self.session, [given[place] for place in known.places])
+            if not request.is_simple:
+                if known.needs_context:
+                    with self.context():
+                        given = known.reader.read(given)
+                else:
+                    given = known.reader.read(given)
+            values = [given[place] for place in known.places]
+            result = None if waits else known.run_at_once(self.session, values)
         except Exception:                                    # as above
             return False
+        if waits:
+            self.unnamed = request.unnamed
+            result = known.run(self.session, values)
         if result is None:
             return False
         if known.writer is None:
-            complete(out, known.tag, result.row_count)
-            return True
-        rows = result.fetchall()
-        try:
-            known.writer.write(out, rows[:limit] if limit > 0 else rows)
-        except Exception:
-            if known.is_change:                              # it must not run again
-                raise
-            return False
-        if 0 < limit <= len(rows):
-            append(out, SUSPENDED)
+            complete(request.out, known.tag, result.row_count)
+        elif waits or known.is_change:                       # it must not run again
+            self.write_rows(request, result.fetchall())
         else:
-            complete(out, known.tag, len(rows))
+            try:
+                self.write_rows(request, result.fetchall())
+            except Exception:
+                return False
+        self.unnamed = request.unnamed
+        if self.portals:
+            self.portals.pop("", None)
         return True
+
+    cdef int write_rows(self, Request request, list rows) except -1:
+        cdef Known known = request.known
+        cdef bint is_suspended = 0 < request.limit <= len(rows)
+        if is_suspended:
+            rows = rows[:request.limit]
+        if request.is_simple:
+            append(request.out, known.head)
+        if known.needs_context:
+            with self.context():
+                known.writer.write(request.out, rows)
+        else:
+            known.writer.write(request.out, rows)
+        return append(request.out, SUSPENDED) if is_suspended else complete(request.out, known.tag, len(rows))
 
 
 cdef int complete(bytearray out, bytes tag, long long count) except -1:
