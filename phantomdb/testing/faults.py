@@ -1,27 +1,47 @@
 """What goes wrong in a simulation. Each seed draws which kinds, how often and for how long."""
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from typing import Generic, Protocol, TypeVar
 
-if TYPE_CHECKING:
-    from phantomdb.testing.group import Group
-    from phantomdb.testing.machine import Machine
-    from phantomdb.testing.memory_log import Image
+from phantomdb.cluster.raft_state import Settings
+from phantomdb.testing.group import Group
+from phantomdb.testing.machine import Machine
+from phantomdb.testing.memory_log import Image
+from phantomdb.testing.process import Process
+from phantomdb.testing.world import Network, World
+
+P = TypeVar("P", bound=Process)
 
 
-class Faults:
-    def __init__(self, group: Group) -> None:
+class Site(Protocol[P]):
+    """What faults act on."""
+
+    world: World
+    network: Network
+    settings: Settings
+    sync_s: float
+    machines: dict[int, P]
+
+    @property
+    def running(self) -> list[P]: ...
+    def leader(self) -> P | None: ...
+    def restart(self, machine: P) -> None: ...
+
+
+class ProcessFaults(Generic[P]):
+    """The faults of networks, processes and disks. `more` are the kinds that depend on what the processes run."""
+
+    def __init__(self, group: Site[P], more: list[Callable[[], None]]) -> None:
         self.group = group
         self.world = group.world
         self.network = group.network
         random = self.world.random
         kinds = [self.partition, self.isolate_leader, self.cut_one_way, self.clog, self.noise, self.crash,
-                 self.power_loss, self.pause, self.slow_disk, self.full_disk, self.lose_disk, self.compact,
-                 self.transfer]
+                 self.power_loss, self.pause, self.slow_disk, *more]
         share = random.choice([0.2, 0.6])                    # few kinds at a time reveal bugs that many would hide
         self.kinds = [kind for kind in kinds if random.random() < share] or kinds
         self.pause_s = group.settings.election_min_s * random.choice([0.3, 1.0, 5.0])        # between two, on average
-        self.puts_back = group.copies.random() < 0.25
         self.active = True
 
     def begin(self) -> None:
@@ -31,12 +51,26 @@ class Faults:
         if self.active:
             kind = self.world.random.choice(self.kinds)
             self.world.tell(f"fault: {kind.__name__}")
-            kind()
-            if self.puts_back:
-                self.put_back()
+            self._strike(kind)
             self.begin()
 
-    def _some_machine(self) -> Machine:
+    def _strike(self, kind: Callable[[], None]) -> None:
+        kind()
+
+    def end(self) -> None:
+        """Mend everything."""
+        self.world.tell("everything is mended")
+        self.active = False
+        self.network.heal()
+        for machine in self.group.running:
+            machine.paused_until = 0.0
+            machine.sync_s = self.group.sync_s
+            self._mend(machine)
+
+    def _mend(self, machine: P) -> None:
+        self.group.restart(machine)
+
+    def _some_machine(self) -> P:
         """Often picks the leader, because most bugs begin with its failure."""
         leader = self.group.leader() if self.world.random.random() < 0.4 else None
         return leader or self.world.random.choice(self.group.running)
@@ -87,7 +121,7 @@ class Faults:
     def crash(self) -> None:
         self._crash(self._some_machine())
 
-    def _crash(self, machine: Machine) -> None:
+    def _crash(self, machine: P) -> None:
         if machine.is_up:
             machine.crash()
             self.world.after(self._duration(), self.group.restart, machine)
@@ -104,6 +138,25 @@ class Faults:
     def slow_disk(self) -> None:
         machine = self._some_machine()
         machine.sync_s = self.group.sync_s * self.world.random.choice([1, 1, 10, 100])
+
+
+class Faults(ProcessFaults[Machine]):
+    """For the replicas of one group."""
+
+    group: Group
+
+    def __init__(self, group: Group) -> None:
+        super().__init__(group, [self.full_disk, self.lose_disk, self.compact, self.transfer])
+        self.puts_back = group.copies.random() < 0.25
+
+    def _strike(self, kind: Callable[[], None]) -> None:
+        kind()
+        if self.puts_back:
+            self.put_back()
+
+    def _mend(self, machine: Machine) -> None:
+        machine.log.is_full = False
+        self.group.restart(machine)
 
     def full_disk(self) -> None:
         log = self._some_machine().log

@@ -4,10 +4,9 @@ It does what a node's event loop does. Only its log survives a crash.
 """
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, Protocol
+from typing import Protocol
 
 import msgspec
 
@@ -18,6 +17,7 @@ from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.testing.memory_log import MARK, MemoryLog
+from phantomdb.testing.process import Process
 from phantomdb.testing.world import World
 
 
@@ -71,30 +71,17 @@ class Environment(Protocol):
     def took_effect(self, operation: RegisterOperation, result: int | None) -> None: ...
 
 
-class Machine:
+class Machine(Process):
     def __init__(self, environment: Environment, replica: int, log: MemoryLog) -> None:
+        super().__init__(environment.world, replica, environment.sync_s)
         self.environment = environment
-        self.world = environment.world
-        self.replica = replica
         self.log = log
-        self.clock_rate = 1.0
-        self.clock_offset = 0.0
-        self.life = 0                                        # counts starts; calls planned before a restart are dropped
-        self.is_up = False
-        self.paused_until = 0.0
-        self.sync_s = environment.sync_s
         self.raft: Raft
-        self._put_off: deque[tuple[Callable[..., None], tuple[Any, ...]]] = deque()
-
-    def now(self) -> float:
-        return self.world.now * self.clock_rate + self.clock_offset
 
     # ---- life ------------------------------------------------------------------------------------
 
     def start(self, settings: Settings) -> None:
-        self.life += 1
-        self.is_up = True
-        self.clock_offset = self.world.random.uniform(0, 1e6)
+        self._begin_life()
         checkpoint = self.log.checkpoint[1]
         self.store = decode_store(checkpoint) if checkpoint else Store()
         self.applied = self.log.start
@@ -106,33 +93,11 @@ class Machine:
         self.fetch: Fetch | None = None
         self.arrived: list[bytearray] = []
         self.is_syncing = False
-        self._put_off.clear()
         self._tick(self.life)
 
     def crash(self) -> None:
-        self.is_up = False
-        self.life += 1
+        super().crash()
         self.log.crash(self.world.random)
-
-    def plan(self, delay_s: float, call: Callable[..., None], *arguments: Any) -> None:
-        """Call it later, unless the machine has crashed by then; while it is paused, it waits."""
-        self.world.after(delay_s, self._run, self.life, call, arguments)
-
-    def _run(self, life: int, call: Callable[..., None], arguments: tuple[Any, ...]) -> None:
-        if life != self.life:
-            return
-        if self.world.now < self.paused_until:
-            if not self._put_off:
-                self.world.after(self.paused_until - self.world.now, self._resume, life)
-            self._put_off.append((call, arguments))
-        else:
-            call(*arguments)
-
-    def _resume(self, life: int) -> None:
-        if life == self.life:
-            waiting, self._put_off = self._put_off, deque()
-            for call, arguments in waiting:
-                self._run(life, call, arguments)
 
     # ---- what happens ----------------------------------------------------------------------------
 

@@ -95,23 +95,13 @@ class Simulation(Group):
             self.clients.begin()
             self.faults.begin()
             self.world.run(seconds)
-            self._mend()
+            self.faults.end()
             self._recover()
             self.clients.check()
         except (AssertionError, Impossible) as error:
             raise Violation(f"seed {self.seed}, at {self.world.now:.4f} s: {error}") from error
         return Report(self.seed, self.world.fingerprint, self.world.now, self.world.events, self.network.sent,
                       len(self.invariants.leaders), self.clients.answered, len(self.machines))
-
-    def _mend(self) -> None:
-        self.world.tell("everything is mended")
-        self.faults.active = False
-        self.network.heal()
-        for machine in self.running:
-            machine.paused_until = 0.0
-            machine.sync_s = self.sync_s
-            machine.log.is_full = False
-            self.restart(machine)
 
     def _recover(self) -> None:
         """Check that all members converge and accept new writes."""
