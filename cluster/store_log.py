@@ -7,6 +7,7 @@ cut, which is rare, is synced before it returns, and entries with large values w
 from __future__ import annotations
 
 import threading
+from collections.abc import Callable
 
 import msgspec
 from msgspec import Struct
@@ -41,6 +42,7 @@ class StoreLog:
         self._saves = 0                                          # the mutex guards this and the next two
         self._saves_synced = 0                                   # how many of them are on disk for certain
         self._unsaved_from: int | None = None                    # what `written` was before the first unsaved state
+        self.before_leading: Callable[[LocalStore], object] | None = None        # while it still refuses commits
         self._take(store)
 
     def _take(self, store: LocalStore) -> None:
@@ -116,6 +118,8 @@ class StoreLog:
                 self._unsaved_from = None if self._saves == saves else self._unsaved_from
 
     def lead(self, term: int, members: Members) -> tuple[int, int]:
+        if self.before_leading and not self.store.term.leads:
+            self.before_leading(self.store)
         try:
             before, index = self.replica.lead(msgspec.msgpack.encode(_Mark(term, members)))
         except DiskFull as error:

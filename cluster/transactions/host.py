@@ -41,17 +41,20 @@ class Host(Protocol):
     def nodes(self, group: int) -> Sequence[int]:
         """Those that hold a replica of the group."""
 
+    def trees(self, group: int) -> int:
+        """How many trees this node's replica of the group has."""
+
     def leader(self, group: int) -> int:
         """The node that probably leads the group; 0: none is known."""
+
+    def has_requests(self) -> bool:
+        """Whether all nodes understand requests; after an upgrade that waits for `cluster finalize`."""
 
     def send(self, node: int, frame: bytes) -> bool:
         """False: it was not sent. A frame may be lost, delayed or overtaken, but is never repeated."""
 
-    def in_thread(self, work: Callable[[], T]) -> Future[T]:
-        """For work that may wait for a disk, or take long."""
+    def in_store(self, replica: Replica, work: Callable[[bool], T], /, is_large: bool = False) -> Future[T]:
+        """Call work(may_block): at once if it need not wait for a disk, and otherwise in a thread."""
 
     def now(self) -> float:
         """Monotonic seconds: the time of Raft."""
-
-    def timestamp(self) -> int:
-        """The machine's clock as a commit timestamp. It may be wrong by any amount."""

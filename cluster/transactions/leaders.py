@@ -6,7 +6,7 @@ from typing import TypeVar
 
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.host import Host
-from phantomdb.cluster.transactions.requests import Elsewhere, Method, NoAnswer, Requests
+from phantomdb.cluster.transactions.requests import Elsewhere, Later, Method, NoAnswer, Requests
 from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError
 
@@ -35,6 +35,9 @@ class Leaders:
                     answer = await self._requests.ask(node, method, request)
                     self._found[group] = node
                     return answer
+            except Later:
+                deadline = 0.0
+                continue
             except Elsewhere as refusal:
                 hint = refusal.node
             except NotLeader:

@@ -4,22 +4,31 @@ from __future__ import annotations
 from collections.abc import Callable
 from heapq import heappop, heappush
 from itertools import count
+from typing import TypeVar
 
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.transactions.host import Host, Replica
 from phantomdb.cluster.transactions.requests import Elsewhere, NoAnswer
-from phantomdb.cluster.transactions.tasks import Future
+from phantomdb.cluster.transactions.tasks import Future, Tasks
+from phantomdb.core.storage.spread.participant import Participant
+
+T = TypeVar("T")
+READY_S = 1.0                        # how long a request waits for a new leader to get ready
 
 
 class Leadership:
     """One term of one replica, from the commit of its first entry on."""
 
-    def __init__(self, replica: Replica, now: Callable[[], float]) -> None:
+    def __init__(self, replica: Replica, host: Host, tasks: Tasks) -> None:
         self.replica, self.group, self.term = replica, replica.group, replica.raft.term
-        self._leader, self._now = replica.raft.leading, now
+        self._leader, self._host, self._tasks = replica.raft.leading, host, tasks
+        self.ready: Future[Participant] = Future()           # any thread may use it once it is done
+        self.claims: dict[int, tuple[int, int]] = {}         # by holder: (its coordinator, its token)
+        self.stuck: dict[bytes, str] = {}                    # prepared transactions whose anchor is down, and why
+        self._visible = replica.visible
+        self._change: Future[None] | None = None
         self._waiting: list[tuple[int, int, Future[None]]] = []      # for an entry's commit; a heap
         self._numbers = count()
-        self.ended: Future[None] = Future()
 
     @property
     def is_over(self) -> bool:
@@ -31,12 +40,34 @@ class Leadership:
 
     async def confirm(self) -> None:
         """Return if no other replica led at some moment after the call began. Raises Elsewhere."""
-        if self._now() >= self.replica.raft.lease_until and not self.is_over:
+        if self._host.now() >= self.replica.raft.lease_until and not self.is_over:
             answer: Future[bool] = Future()
             self.replica.confirm(answer.set)
             if not await answer:
                 raise Elsewhere(0)
         self.require()
+
+    async def participant(self) -> Participant:
+        """Raises Elsewhere."""
+        if not (self.ready.is_done or await self._tasks.within(READY_S, self.ready)):
+            raise Elsewhere(0)
+        return self.ready.result()
+
+    def in_store(self, work: Callable[[bool], T], is_large: bool = False) -> Future[T]:
+        """See Host."""
+        self.replica.is_due = True
+        return self._host.in_store(self.replica, work, is_large)
+
+    def change(self) -> Future[None]:
+        """Done when more entries are committed, claims have ended, or the term is over."""
+        if self._change is None:
+            self._change = Future()
+        return self._change
+
+    def note_change(self) -> None:
+        if (change := self._change) is not None:
+            self._change = None
+            change.set(None)
 
     def committed(self, index: int) -> Future[None]:
         """Done when an entry of this term's log has a majority, and is visible. NoAnswer: the term has ended first, and
@@ -53,22 +84,26 @@ class Leadership:
 
     def turn(self) -> None:
         waiting, visible = self._waiting, self.replica.visible
-        while waiting and waiting[0][0] <= visible:
-            heappop(waiting)[2].set(None)
+        if visible > self._visible:
+            self._visible = visible
+            while waiting and waiting[0][0] <= visible:
+                heappop(waiting)[2].set(None)
+            self.note_change()
 
     def end(self) -> None:
         for _, _, future in self._waiting:
             future.fail(self._lost())
         self._waiting.clear()
-        self.ended.set(None)
+        self.ready.fail(Elsewhere(0))
+        self.note_change()
 
     def _lost(self) -> NoAnswer:
         return NoAnswer(f"node {node_of(self.replica.raft.replica)} stopped leading before a majority had answered")
 
 
 class Leaderships:
-    def __init__(self, host: Host) -> None:
-        self._host = host
+    def __init__(self, host: Host, tasks: Tasks) -> None:
+        self._host, self._tasks = host, tasks
         self.by_group: dict[int, Leadership] = {}
         self.on_begin: list[Callable[[Leadership], object]] = []
 
@@ -90,6 +125,6 @@ class Leaderships:
                 leadership.turn()
         for group, replica in self._host.replicas.items():
             if replica.is_leading and group not in self.by_group and replica.raft.leading:
-                leadership = self.by_group[group] = Leadership(replica, self._host.now)
+                leadership = self.by_group[group] = Leadership(replica, self._host, self._tasks)
                 for begun in self.on_begin:
                     begun(leadership)

@@ -45,6 +45,12 @@ class NoAnswer(PhantomError):
     code, advice = "no_answer", "another node of the cluster has not answered"
 
 
+class Later(PhantomError):
+    """A handler has done nothing yet, as it waits for something that makes progress: ask again."""
+
+    code, advice = "later", "the request still has to wait"
+
+
 class Elsewhere(NotLeader):
     """A handler's refusal that names the node to ask instead; 0: it knows none."""
 

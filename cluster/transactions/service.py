@@ -7,18 +7,20 @@ import time
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from math import inf
-from typing import Any, Protocol, TypeVar
+from typing import Any, TypeVar
 
-from phantomdb.cluster.members import FORMAT_OF_GROUPS, node_of
-from phantomdb.cluster.node import Node
-from phantomdb.cluster.replica import ROOT, LocalReplica
+from phantomdb.cluster.groups.keeper import Groups
+from phantomdb.cluster.members import FORMAT_OF_GROUPS
+from phantomdb.cluster.replica import LocalReplica
 from phantomdb.cluster.transactions.agent import Agent
+from phantomdb.cluster.transactions.host import Replica
 from phantomdb.cluster.transactions.requests import Handler, Method, NoAnswer, report
 from phantomdb.cluster.transactions.tasks import Future, Work
 from phantomdb.core import stopping
 from phantomdb.core.errors import NotLeader
-from phantomdb.core.storage.store import commit_clock_ts
+from phantomdb.core.storage.spread.router import WouldBlock
 
 Q = TypeVar("Q")
 A = TypeVar("A")
@@ -27,37 +29,39 @@ CHECK_S = 0.05                       # between the checks of a waiting thread wh
 THREADS_MAX = 32                     # for work that waits for a disk; more of it waits in line
 
 
-class Places(Protocol):
-    """Where the groups are."""
-
-    def numbers(self) -> Sequence[int]: ...
-    def nodes(self, group: int) -> Sequence[int]: ...
-    def leader(self, group: int) -> int: ...
-
-
 class _NodeHost:
     """Implements Host."""
 
-    def __init__(self, node: Node, places: Places | None) -> None:
-        self._node, self._places, self.number = node, places, node.number
+    def __init__(self, groups: Groups) -> None:
+        self._node, self._groups, self.number = groups.node, groups, groups.node.number
         self.threads = ThreadPoolExecutor(THREADS_MAX, "phantomdb-requests")
-        self.now = time.monotonic
+        self.now, self.nodes, self.leader = time.monotonic, groups.nodes, groups.leader
 
     @property
     def replicas(self) -> Mapping[int, LocalReplica]:
         return self._node.replicas
 
     def groups(self) -> Sequence[int]:
-        return self._places.numbers() if self._places else ()
+        return list(self._groups.refresh().by_number)
 
-    def nodes(self, group: int) -> Sequence[int]:
-        return self._node.raft.members.all if group == ROOT or not self._places else self._places.nodes(group)
+    def trees(self, group: int) -> int:
+        return self._groups.folders.made[group].trees
 
-    def leader(self, group: int) -> int:
-        return node_of(self._node.raft.leader) if group == ROOT or not self._places else self._places.leader(group)
+    def has_requests(self) -> bool:
+        return self._node.raft.members.format >= FORMAT_OF_GROUPS
 
     def send(self, node: int, frame: bytes) -> bool:
-        return self._node.raft.members.format >= FORMAT_OF_GROUPS and self._node.transport.send_request(node, frame)
+        return self.has_requests() and self._node.transport.send_request(node, frame)
+
+    def in_store(self, _replica: Replica, work: Callable[[bool], T], is_large: bool = False) -> Future[T]:
+        if not is_large:
+            future: Future[T] = Future()
+            try:
+                future.set(work(False))
+                return future
+            except WouldBlock:
+                pass
+        return self.in_thread(partial(work, True))
 
     def in_thread(self, work: Callable[[], T]) -> Future[T]:
         future: Future[T] = Future()
@@ -72,20 +76,19 @@ class _NodeHost:
         self.threads.submit(run)
         return future
 
-    def timestamp(self) -> int:
-        return commit_clock_ts()
-
 
 class Transactions:
     """Create it before the node starts, and close it after the node has stopped. Any thread may call the methods of the
     first part; `agent` and all that it has are for the loop."""
 
-    def __init__(self, node: Node, places: Places | None = None) -> None:
-        self._node = node
-        self._host = _NodeHost(node, places)
+    def __init__(self, groups: Groups) -> None:
+        self._node = node = groups.node
+        self._host = _NodeHost(groups)
         self.agent = Agent(self._host, int.from_bytes(os.urandom(7)))
         self._submitted: deque[tuple[Work[Any], Callable[[Future[Any]], object]]] = deque()
         self._is_awake = self._is_closed = False
+        self._loop = 0                                       # its thread
+        node.log.before_leading = self.agent.clock.before_leading
         node.attach(self)
 
     def close(self) -> None:
@@ -178,7 +181,10 @@ class Transactions:
 
     def is_current(self) -> bool:
         """Whether catch_up() has nothing to do at this moment: this node leads the root, under its lease."""
-        return self._node.log.replica.strict_ts() != 0
+        return self._node.log.replica.strict_ts() != 0 and self.agent.clock.is_running
+
+    def is_in_loop(self) -> bool:
+        return threading.get_ident() == self._loop
 
     # ---- for the loop: Service -------------------------------------------------------------------
 
@@ -189,6 +195,7 @@ class Transactions:
             self._node.transport.refused += 1
 
     def tick(self, there: set[int], _now: float) -> None:
+        self._loop = threading.get_ident()
         self.agent.tick(there)
 
     def due(self) -> float:

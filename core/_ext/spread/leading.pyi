@@ -24,9 +24,10 @@ class Holding:
 
 @final
 class LeadingEngine:
-    """An engine in one term as leader. `lane`: the number of its group; -1 for the root. NotLeader."""
+    """An engine in one term as leader. `lane`: the number of its group; -1 for the root. NotLeader, unless
+    `leads` is False: the term is about to begin, and only adopt() and get() may be called."""
 
-    def __new__(cls, engine: Engine, lane: int) -> Self: ...
+    def __new__(cls, engine: Engine, lane: int, *, leads: bool = True) -> Self: ...
     def adopt(self, tick: int) -> None:
         """All later stamps are above `tick`, and those of a group within the room of its newest."""
     def reserve_room(self, bound: int) -> tuple[int, int | None]:

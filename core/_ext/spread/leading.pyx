@@ -203,10 +203,10 @@ cdef class LeadingEngine:
     cdef Spread *spread
     cdef uint64_t term
 
-    def __cinit__(self, Engine engine not None, int lane):
+    def __cinit__(self, Engine engine not None, int lane, *, bint leads=True):
         self.engine, self.spread = engine, <Spread *> engine.spread
         self.term = load_u64(&engine.quorum.term) if engine.quorum != NULL else 0
-        checked(engine.check_usable() or engine.check_term(self.term))
+        checked(engine.check_usable() or (engine.check_term(self.term) if leads else 0))
         lock(engine)
         self.spread.is_group, self.spread.lane = lane >= 0, lane & (TREE_COUNT - 1)
         mutex_unlock(&engine.commit_mutex)

@@ -28,6 +28,7 @@ from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Impossible
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
+from phantomdb.cluster.transactions.router import ClusterRouter
 from phantomdb.cluster.transactions.service import Transactions
 from phantomdb.cluster.transport import Transport
 from phantomdb.core.catalog.upkeep import needs_upkeep
@@ -91,7 +92,9 @@ class Member:
             self.node.keep_keys(keys, self.gossip.save_keys)
         self._options = SharedOptions(served, self._tell_options)
         self._is_ending = threading.Event()
-        self.transactions = Transactions(self.node)
+        self.transactions = Transactions(self.groups)
+        self.router = ClusterRouter(self.transactions, self.groups)
+        self.router.attach(served.database.store)
         self._following = Following(self.transactions, self.node.root)
         self._has_lost_follower = False
         Granting(self.transactions, self._note_lost_follower)
@@ -140,6 +143,7 @@ class Member:
         served = self._served
         before = served.database.store
         served.move(lambda: served.reopen(lambda: arrival.install(before)))
+        self.router.attach(served.database.store)
         self.comparison.replaced()
         log.info("cluster", extra={"facts": {"node": self.replica, "is": "up to date by another node's tables"}})
         return served.database.store
@@ -190,8 +194,7 @@ class Member:
     @property
     def runs_anywhere(self) -> bool:
         """Whether followers can run statements; otherwise the cluster waits for `cluster finalize`."""
-        return (self.node.raft.members.format >= formats.FORMAT_OF_GROUPS
-                and self.node.log.store.engine.routing is not None)
+        return self.router.attach(self.node.log.store)
 
     @property
     def is_spread(self) -> bool:
@@ -330,6 +333,7 @@ class Member:
             with suppress(ChangeRefused, LogFull, OSError, PhantomError):    # the next turn tries again
                 if self._addresses_changed.is_set():
                     self._connect()
+                self.router.attach(self.node.log.store)
                 self._resume_upkeep()
                 if self.node.root.is_leading:
                     self._spreading.tick()

@@ -1,0 +1,61 @@
+"""Old versions. A snapshot on one node reads in any group, so all stores keep what the oldest one in the cluster needs.
+
+Each node tells the root's leader its oldest snapshot, and gets the oldest of all. Nothing but availability depends on
+this: a store refuses to read or validate at a snapshot whose versions it has dropped.
+"""
+from __future__ import annotations
+
+from contextlib import suppress
+
+from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.transactions import messages
+from phantomdb.cluster.transactions.host import Host
+from phantomdb.cluster.transactions.leaders import Leaders
+from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
+from phantomdb.cluster.transactions.messages import Horizon
+from phantomdb.cluster.transactions.requests import Requests, report
+from phantomdb.cluster.transactions.tasks import Tasks
+from phantomdb.cluster.transactions.ticks import Ticks
+from phantomdb.core._ext.spread.state import keep_versions, oldest_snapshot
+from phantomdb.core.errors import PhantomError
+
+REPORT_S = 2.0
+SILENT_S = 10.0                      # after that, a node's snapshots no longer count
+
+
+class Horizons:
+    def __init__(self, host: Host, tasks: Tasks, requests: Requests, leaders: Leaders, leaderships: Leaderships,
+                 ticks: Ticks) -> None:
+        self._host, self._tasks, self._leaders, self._leaderships, self._ticks = (
+            host, tasks, leaders, leaderships, ticks)
+        self.oldest = 0                                      # as this node was last told; 0: it was not
+        self._reports: dict[int, tuple[int, float]] = {}     # at the root's leader, by node: (snapshot, when)
+        requests.serve(messages.HORIZON, self._answer)
+        leaderships.on_begin.append(self._begin)
+        tasks.start(self._keep()).then(report)
+
+    def _begin(self, leadership: Leadership) -> None:
+        if leadership.group == ROOT:
+            self._reports = dict.fromkeys(leadership.replica.raft.members.all, (0, self._host.now()))
+
+    async def _answer(self, node: int, snapshot: int) -> Horizon:
+        self._leaderships.of(ROOT)
+        now = self._host.now()
+        self._reports[node] = snapshot, now
+        return Horizon(min(its for its, when in self._reports.values() if now < when + SILENT_S), self._ticks.newest)
+
+    async def _keep(self) -> None:
+        while True:
+            await self._tasks.sleep(REPORT_S)
+            if self._host.has_requests():
+                with suppress(PhantomError):
+                    await self._report()
+
+    async def _report(self) -> None:
+        engine = self._host.replicas[ROOT].store.engine
+        present = max(self._ticks.now, engine.visible_timestamp)         # first: no later snapshot is older
+        horizon = await self._leaders.ask(ROOT, messages.HORIZON, min(oldest_snapshot(engine) or present, present))
+        self.oldest = horizon.oldest or self.oldest
+        for replica in self._host.replicas.values():
+            keep_versions(replica.store.engine, self.oldest)
+        await self._ticks.adopt(horizon.tick)                # or an idle node would hold all others back

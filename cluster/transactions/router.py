@@ -1,0 +1,117 @@
+"""The Router of a cluster's node: statements call it in their own threads, and wait for the node's loop."""
+from __future__ import annotations
+
+import threading
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import TypeVar
+
+from phantomdb.cluster.groups.keeper import Groups
+from phantomdb.cluster.groups.map import GroupMap
+from phantomdb.cluster.transactions import tasks
+from phantomdb.cluster.transactions.messages import Moved
+from phantomdb.cluster.transactions.requests import NoAnswer
+from phantomdb.cluster.transactions.service import Transactions
+from phantomdb.core import stopping
+from phantomdb.core.errors import CommitUnknown, DatabaseClosed, NotLeader, RetryableConflict
+from phantomdb.core.storage.spread import routing
+from phantomdb.core.storage.spread.router import NotNow, TreesMoved, Work
+from phantomdb.core.storage.store import LocalStore
+
+T = TypeVar("T")
+
+
+class ClusterRouter:
+    """Implements core.storage.spread.router.Router."""
+
+    def __init__(self, transactions: Transactions, groups: Groups) -> None:
+        self._transactions, self._groups, self._root = transactions, groups, groups.node.root
+        agent = transactions.agent
+        self._ticks, self._coordinator, self._leaderships = agent.ticks, agent.coordinator, agent.leaderships.by_group
+        self._owners = GroupMap(), b""
+        self._attaching = threading.Lock()
+
+    def attach(self, root: LocalStore) -> bool:
+        """Make this the router of the root's store, unless the cluster waits for `cluster finalize`. Return whether it
+        is. Calling it again is harmless."""
+        if root.engine.routing is None and self._transactions.agent.host.has_requests():
+            with self._attaching:
+                if root.engine.routing is None:
+                    routing.attach(root, self)
+        return root.engine.routing is not None
+
+    def owners(self) -> bytes:
+        current, (known, owners) = self._groups.map, self._owners
+        if not current.groups and self._root.store.engine.has_rules:
+            current = self._groups.refresh()
+        if current is not known:
+            self._owners = current, (owners := bytes(current.owners))
+        return owners
+
+    def now(self) -> int:
+        if self._ticks.is_behind and not self._transactions.is_in_loop():
+            with suppress(NotLeader):                        # the next call of a client is refused
+                self._transactions.catch_up()
+        return self._ticks.now
+
+    def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
+        if len(requests) == 1 and (answer := self._read_here(*requests[0])) is not None:
+            return [answer]
+        return self._wait(self._coordinator.read(requests))
+
+    def _read_here(self, group: int, request: bytes) -> bytes | None:
+        """In the calling thread, if this node leads the group and nothing has to be waited for."""
+        leadership = self._leaderships.get(group)
+        if leadership is None or not leadership.ready.is_done or leadership.ready.error:
+            return None
+        leadership.replica.requests += 1
+        replica = leadership.replica.store.replica
+        try:
+            return leadership.ready.value.read(request, True) if replica and replica.strict_ts() else None
+        except (NotNow, NotLeader, DatabaseClosed):
+            return None
+
+    def settle(self, work: Work) -> int:
+        return self._wait(self._coordinator.settle(work))
+
+    def release(self, holder: int, groups: Sequence[int]) -> None:
+        self._transactions.submit(self._coordinator.release(holder, groups))
+
+    def commit(self, work: Work) -> int:
+        """Once the commit is on its way, nothing cancels it: the program must learn its outcome."""
+        coordinator = self._coordinator
+        attempt = coordinator.begin(work, self._root.raft.term)
+        try:
+            for piece in work.pieces or ():
+                stopping.check()
+                self._wait(coordinator.stage(attempt, piece))
+            self._root.store.term.require()
+        except BaseException:
+            self._transactions.submit(coordinator.abort(attempt))
+            raise
+        try:
+            return self._transactions.wait(coordinator.commit(attempt), is_cancellable=False)
+        except Moved:
+            self._groups.refresh()
+            raise TreesMoved from None
+        except (NoAnswer, DatabaseClosed):
+            raise CommitUnknown("this node stopped before the commit had an outcome; it may take effect yet, or not "
+                                "at all") from None
+
+    async def committing(self, work: Work) -> int:
+        """commit() for Transactions.submit(), of work without pieces. Its snapshot should stay open meanwhile."""
+        try:
+            return await self._coordinator.commit(self._coordinator.begin(work, self._root.raft.term))
+        except Moved:
+            self._groups.refresh()
+            raise RetryableConflict("a group was split while the transaction committed; run it again") from None
+
+    def _wait(self, work: tasks.Work[T]) -> T:
+        try:
+            return self._transactions.wait(work)
+        except NoAnswer as error:
+            raise NotLeader(str(error)) from None
+        except Moved:
+            self._transactions.catch_up()
+            self._groups.refresh()
+            raise TreesMoved from None
