@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.live import LiveQuery
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.session import Session
+    from phantomdb.core.query.session_methods import ProgramSession
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.tables.live import ChangeStream
 
@@ -124,13 +125,14 @@ class Database(Resource):
         return self._instance.queries
 
     def session(self, name: str = "main", user: str | None = None, role: AnyRole = Role.ADMIN,
-                claims: Mapping[str, Any] | str | None = None) -> Session:
+                claims: Mapping[str, Any] | str | None = None) -> ProgramSession:
         """A new session on the logical database `name`, with the rights of `role` (docs/access.md). Policies read
         `claims`, a mapping or its JSON, as the setting request.jwt.claims. `user` is what current_user returns; by
         default that is the role, if it is one of CREATE ROLE."""
-        from phantomdb.core.query.session import Session
+        from phantomdb.core.query import session_methods
         role = role_named(role)
-        session = Session(self, name, user if user is not None else role if isinstance(role, str) else OWNER, role)
+        user = user if user is not None else role if isinstance(role, str) else OWNER
+        session = session_methods.ProgramSession(self, name, user, role)
         if claims is not None:
             session.settings[CLAIMS] = claims_text(claims)
         return session

@@ -6,8 +6,8 @@
 """
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from collections.abc import Collection, Iterable
+from typing import TYPE_CHECKING, Any, TypeGuard
 
 from phantomdb.core.catalog.objects import (
     DEFAULT_SCHEMA, Database, Function, Grant, Policy, RoleDefinition, Schema, Securable, Sequence, Table, View,
@@ -85,6 +85,7 @@ class Rights:
         self.is_limited = isinstance(role, str) or (not self._bypasses and any(
             isinstance(item, Table) and item.has_row_security for item in catalog.objects.values()))
         self.key = role if self.is_limited else None
+        self.cache: dict[object, Any] = {}                   # what the other modules derive from these rights
 
     # ---------------------------------------------------------------- grants
 
@@ -128,6 +129,18 @@ class Rights:
                 return
         raise denied(item)
 
+    def require_sequences(self, table: Table, given: Collection[int]) -> None:
+        """For a new row: a serial column that is not `given` uses its sequence. An identity column needs no right."""
+        for column in table.columns:
+            if column.sequence is not None and not column.identity and column.id not in given:
+                sequence = self._objects[column.sequence]
+                assert isinstance(sequence, Sequence)
+                self.require_one(("usage", "update"), sequence)
+
+    def require_one(self, privileges: Iterable[str], item: Securable) -> None:
+        if not any(self.may(privilege, item) for privilege in privileges):
+            raise denied(item)
+
     def hidden_columns(self, table: Table) -> frozenset[int]:
         """The ids of the columns that it may not read."""
         return frozenset([column for column in column_ids(table) if not self.may("select", table, column)])
@@ -147,6 +160,11 @@ class Rights:
         """Whether it may read every row and column, so that figures about the table tell it nothing new."""
         return not self.is_limited or (not self.has_policies(table) and self.may("select", table)
                                        and self.may_use(table))
+
+    def hides_figures_of(self, item: object) -> TypeGuard[Table | Sequence]:
+        """Whether the statistics of the object, or its last value, would tell the role something new."""
+        return not self.sees_all(item) if isinstance(item, Table) else isinstance(item, Sequence) and not (
+            self.may("select", item) or self.may("usage", item))
 
     def is_free_in(self, table: Table) -> bool:
         """Whether no rule limits what it reads and changes in the table. A reader's session refuses changes itself."""

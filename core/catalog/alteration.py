@@ -28,6 +28,7 @@ from phantomdb.core.catalog.dependencies import (
 )
 from phantomdb.core.catalog.domains import with_domain_checks
 from phantomdb.core.catalog.objects import Column, StoredExpression, Table
+from phantomdb.core.catalog.policies import describe_policy, policies_using
 from phantomdb.core.catalog.work import (
     Change,
     ConvertColumn,
@@ -184,6 +185,7 @@ def change_type(catalog: Catalog, after: Table, column: Column, conversion: Stor
     changed = after.column_by_id(column.id)
     users = [describe(view) for view in catalog.dependents(of.id) if uses_column(view, of.id, column.id)]
     users += [f"column {other.name}" for other in of.columns if column.id in columns_of(other.generated)]
+    users += [describe_policy(*policy) for policy in policies_using(catalog, of, column.id)]
     if users:
         raise FeatureNotSupported(f'cannot alter type of column "{column.name}": {", ".join(users)} depends on it',
                                   table=of.name, column=column.name)

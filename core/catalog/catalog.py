@@ -28,6 +28,7 @@ from phantomdb.core.catalog.objects import (
     ForeignKey,
     Function,
     Index,
+    Policy,
     RoleDefinition,
     Schema,
     Table,
@@ -263,6 +264,12 @@ class Catalog:
         views = [user.materialized if isinstance(user, Table) else user for user in users]
         return [view for view in views if isinstance(view, View) and number in view.depends_on]
 
+    def policies_over(self, number: int) -> list[tuple[Table, Policy]]:
+        """The policies whose subqueries read a table or view, each with its table."""
+        return [(user, policy) for of in sorted(self._users.get(number, ()))
+                if isinstance(user := self.objects[of], Table) for policy in user.policies
+                if number in policy.depends_on]
+
     def tables_below(self, relation: int) -> frozenset[int]:
         """The tables whose rows a relation shows: the table itself, or those below the view."""
         seen, waiting = set[int](), [relation]
@@ -348,6 +355,7 @@ def _used_by(item: CatalogObject | None) -> frozenset[int]:
     """Ids of the objects that this one cannot exist without."""
     if isinstance(item, Table):
         return frozenset([*(key.target for key in item.foreign_keys),
+                          *(number for policy in item.policies for number in policy.depends_on),
                           *(item.materialized.depends_on if item.materialized is not None else ()),
                           *(column.sequence for column in item.columns if column.sequence is not None),
                           *(column.domain for column in item.columns if column.domain is not None)])

@@ -8,6 +8,7 @@ from phantomdb.core.catalog.dependencies import (
     columns_of, describe, drop_relations, index_columns_of, require_cascade, uses_column, without_keys_to,
 )
 from phantomdb.core.catalog.objects import Column, Table
+from phantomdb.core.catalog.policies import describe_policy, policies_using, without_policies
 from phantomdb.core.catalog.spreading import require_unused
 from phantomdb.core.catalog.triggers import uses_column as trigger_uses
 from phantomdb.core.catalog.work import Change, DropRange, RewriteRows, RowWork
@@ -36,8 +37,11 @@ def drop_column(catalog: Catalog, table: int, name: str, cascade: bool = False) 
     generated = [other for other in of.columns if column.id in columns_of(other.generated)]
     views = [view for view in catalog.dependents(table) if uses_column(view, table, column.id)]
     triggers = [trigger for trigger in of.triggers if trigger_uses(trigger, column.id)]
+    policies = policies_using(catalog, of, column.id)
     require_cascade(cascade, what, [f"column {other.name} of table {of.name}" for other in generated]
-                    + [describe(view) for view in views] + [f"trigger {trigger.name}" for trigger in triggers])
+                    + [describe(view) for view in views] + [f"trigger {trigger.name}" for trigger in triggers]
+                    + [describe_policy(*policy) for policy in policies])
+    catalog = without_policies(catalog, policies)
     work: list[RowWork] = []
     if views:
         catalog = drop_relations(catalog, [view.id for view in views], cascade=True).catalog
@@ -57,6 +61,7 @@ def drop_column(catalog: Catalog, table: int, name: str, cascade: bool = False) 
         checks=tuple(check for check in of.checks if column.id not in columns_of(check.condition)),
         foreign_keys=tuple(key for key in of.foreign_keys if column.id not in key.columns),
         references=tuple(item for item in of.references if column.id not in [place.column for place in item.places]),
+        grants=of.grants and tuple(grant for grant in of.grants if grant.column != column.id),
         triggers=tuple(trigger for trigger in of.triggers if trigger not in triggers))
     work += [DropRange(index.id) for index in lost]
     if after.primary_key != of.primary_key:

@@ -329,6 +329,9 @@ class ViewDefinition:
     query: plan.Query
     views: tuple[int, ...] = ()                          # those named in the text; the query itself names the tables
     check_option: str = ""
+    is_invoker: bool = False
+    is_barrier: bool = False
+    reads: tuple[tuple[int, tuple[int, ...]], ...] = ()
 
 
 def create_view(catalog: Catalog, schema: int, definition: ViewDefinition, or_replace: bool = False) -> Change:
@@ -349,7 +352,8 @@ def create_view(catalog: Catalog, schema: int, definition: ViewDefinition, or_re
     if old is not None and (not isinstance(old, View) or old.partition is not None):
         raise WrongObjectType(f'"{old.name}" is not a view', table=old.name)
     view = View(old.id if old else catalog.new_id(), schema, names.checked(definition.name), definition.column_names,
-                definition.column_types, definition.text, definition.query, depends_on, definition.check_option)
+                definition.column_types, definition.text, definition.query, depends_on, definition.check_option,
+                old.grants if old else None, definition.is_invoker, definition.is_barrier, definition.reads)
     over: list[View] = []
     if old is not None:
         _check_replacement(old, view)

@@ -11,6 +11,7 @@ from phantomdb.core._ext.dataclass import fields, is_dataclass, replace
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.objects import CatalogObject, ForeignKey, Function, Index, StoredExpression, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
+from phantomdb.core.catalog.policies import describe_policy, without_policies
 from phantomdb.core.catalog.work import Change, DropRange, RowWork
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import DependentObjects
@@ -169,9 +170,12 @@ def drop_relations(catalog: Catalog, ids: Iterable[int], cascade: bool) -> Chang
                                    f"{column.name} of table {user.name} requires it", table=user.name,
                                    column=column.name)
         dependents.append(f"default value for column {column.name} of table {user.name}")
+    policies = [(user, policy) for number in doomed for user, policy in catalog.policies_over(number)
+                if user.id not in doomed]
+    dependents += [describe_policy(*policy) for policy in policies]
     require_cascade(cascade, ", ".join(map(describe, relations)), dependents)
 
-    catalog = _drop_keys(catalog, keys)
+    catalog = without_policies(_drop_keys(catalog, keys), policies)
     for user, _ in users:
         now = catalog.table(user.id)
         catalog = catalog.with_object(replace(now, columns=tuple(

@@ -14,6 +14,7 @@ from phantomdb.core.catalog.columns import drop_column
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import describe, drop_relations, parts, require_cascade
 from phantomdb.core.catalog.objects import CatalogObject, Column, Function, StoredExpression, Table
+from phantomdb.core.catalog.policies import without_policies
 from phantomdb.core.catalog.work import Change, ConvertColumn, RowWork
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import DuplicateObject, InvalidParameterValue
@@ -129,6 +130,8 @@ def drop_enumeration(catalog: Catalog, enumeration: Enumeration, cascade: bool) 
     users = [item for item in catalog.objects.values() if item != enumeration and _uses(item, enumeration)]
     require_cascade(cascade, f"type {enumeration.name}", list(map(describe, users)))
     work: list[RowWork] = []
+    catalog = without_policies(catalog, [(user, policy) for user in users if isinstance(user, Table)
+                                         for policy in user.policies if _uses(policy, enumeration)])
     for user in users:
         for column in user.columns if isinstance(user, Table) else ():
             if _uses(column.type, enumeration):

@@ -10,6 +10,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.columns import drop_column
 from phantomdb.core.catalog.dependencies import describe, drop_relations, parts, require_cascade
 from phantomdb.core.catalog.objects import Domain, Function, Table, View
+from phantomdb.core.catalog.policies import PolicyOn, describe_policy, without_policies
 from phantomdb.core.catalog.triggers import drop_trigger
 from phantomdb.core.catalog.work import Change, RowWork
 from phantomdb.core.query import plan
@@ -93,6 +94,9 @@ def _of_table(table: Table, number: int, uses: _Uses) -> Iterator[_Dependent]:
         if trigger.function == number or uses(trigger.condition):
             yield f"trigger {trigger.name} on table {table.name}", partial(drop_trigger, table=table.id,
                                                                            name=trigger.name)
+    for policy in table.policies:
+        if uses(policy):
+            yield describe_policy(table, policy), partial(_drop_policy, policy=(table, policy))
     for column in table.columns:
         if uses(column.generated):
             yield f"column {column.name} of table {table.name}", partial(drop_column, table=table.id, name=column.name,
@@ -107,6 +111,10 @@ def _of_table(table: Table, number: int, uses: _Uses) -> Iterator[_Dependent]:
     for index in table.indexes:
         if uses(index):
             yield f"index {index.name}", partial(constraints.drop_index, table=table.id, name=index.name, cascade=True)
+
+
+def _drop_policy(catalog: Catalog, policy: PolicyOn) -> Change:
+    return Change(without_policies(catalog, [policy]))
 
 
 def _drop_default(catalog: Catalog, table: int, name: str) -> Change:

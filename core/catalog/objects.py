@@ -83,6 +83,7 @@ class Policy:
     using: StoredExpression | None = None                # for rows that exist
     check: StoredExpression | None = None                # for new rows; None: `using`
     is_restrictive: bool = False
+    depends_on: tuple[int, ...] = ()                     # ids of the tables and views in its subqueries
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,19 @@
 """Updatable views: those that show the rows of one table."""
 from __future__ import annotations
 
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+
+from phantomdb.core.catalog.objects import View
 from phantomdb.core.query import plan
+from phantomdb.core.query.errors import ViewNotUpdatable
+from phantomdb.core.query.planning.rewrite import transform
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from phantomdb.core.catalog.catalog import Catalog
+
+T = TypeVar("T")
 
 
 def is_updatable(query: plan.Query) -> bool:
@@ -9,3 +21,65 @@ def is_updatable(query: plan.Query) -> bool:
     while isinstance(node, plan.Project | plan.Filter | plan.Sort):
         node = node.input
     return isinstance(node, plan.Scan)
+
+
+class ShownRows(NamedTuple):
+    """`columns`: the expression of each column of the view over the columns of `scan`; `conditions` are over them,
+    too."""
+
+    scan: plan.Scan
+    columns: tuple[plan.Expression, ...]
+    conditions: tuple[plan.Expression, ...]
+
+    def over(self, scan: plan.Scan, expressions: T) -> T:
+        """The expressions over the columns of another scan of the table."""
+        columns = {item.source: item.column for item in scan.columns}
+        return _with(expressions, {item.column.id: columns[item.source] for item in self.scan.columns
+                                   if item.source in columns})
+
+    def positions(self) -> dict[int, int]:
+        """For the ids of the stored columns that the view shows as they are, their positions in it, from 1."""
+        stored = {item.column.id: item.stored for item in self.scan.columns}
+        return {stored[value.id]: position for position, value in reversed(list(enumerate(self.columns, 1)))
+                if isinstance(value, plan.Column) and value.id in stored}
+
+
+def shown_rows(view: View, position: int | None = None) -> ShownRows:
+    """ViewNotUpdatable: it does not show the rows of one table."""
+    node, columns = view.query.plan, tuple[plan.Expression, ...](view.query.columns)
+    conditions: tuple[plan.Expression, ...] = ()
+    while not isinstance(node, plan.Scan):
+        if isinstance(node, plan.Project):
+            columns, conditions = _with((columns, conditions), {item.column.id: item.expression for item in node.items})
+        elif isinstance(node, plan.Filter):
+            conditions = (*conditions, node.condition)
+        elif not isinstance(node, plan.Sort):
+            raise ViewNotUpdatable(f'cannot change view "{view.name}": it does not show the rows of one table',
+                                   position=position, table=view.name)
+        node = node.input
+    return ShownRows(node, columns, conditions)
+
+
+def view_below(catalog: Catalog, view: View) -> View | None:
+    """The view whose rows an updatable one shows; None: it shows those of a table. Others that it names are in its
+    subqueries."""
+    def is_below(other: View) -> bool:
+        own, its = _chain(view), _chain(other)
+        return is_updatable(other.query) and own[-len(its):] == its
+
+    views = [item for number in view.depends_on if isinstance(item := catalog.get(number), View) and is_below(item)]
+    return max(views, key=lambda item: len(_chain(item)), default=None)
+
+
+def _chain(view: View) -> list[object]:
+    """The kinds of nodes from the top of its query down, and then the table."""
+    node: Any = view.query.plan
+    kinds: list[object] = []
+    while isinstance(node, plan.Project | plan.Filter | plan.Sort):
+        kinds.append(type(node))
+        node = node.input
+    return [*kinds, getattr(node, "table", None)]
+
+
+def _with(expressions: T, meanings: Mapping[int, plan.Expression]) -> T:
+    return transform(expressions, lambda part: meanings.get(part.id, part) if isinstance(part, plan.Column) else part)

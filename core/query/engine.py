@@ -99,10 +99,10 @@ class QueryEngine:
         from phantomdb.core.tables.upkeep import Upkeep
         return Upkeep(self.tables, self.detached_routines)
 
-    def detached_routines(self) -> DetachedRoutines:
-        """Runs users' functions for work that has no session."""
+    def detached_routines(self, caller: object = None) -> DetachedRoutines:
+        """Runs users' functions for work that has no session, with the role and settings of the session `caller`."""
         from phantomdb.core.query.session_routines import DetachedRoutines
-        return DetachedRoutines(self._new_session, lambda: self.tables.catalogs.as_of(0))
+        return DetachedRoutines(self._new_session, lambda: self.tables.catalogs.as_of(0), caller)
 
     def _new_session(self, database: str) -> CallingSession:
         open_session = None if self._open_session is None else self._open_session()

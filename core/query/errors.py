@@ -490,6 +490,10 @@ class InsufficientPrivilege(QueryError):
     code, sqlstate = "insufficient_privilege", "42501"
 
 
+class InvalidGrantOperation(QueryError):
+    code, sqlstate = "invalid_grant_operation", "0LP01"
+
+
 class InvalidTransactionState(QueryError):
     code, sqlstate = "invalid_transaction_state", "25000"
 

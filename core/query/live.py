@@ -5,8 +5,9 @@
 
 The hub (core/tables/live.py) reports when a commit has touched a row that the query depends on. As soon as a subscriber
 is ready, the query runs again and the two results are compared. So any plan can be live, every pushed result is a true
-result of the query, and many commits cost a slow subscriber only one run. An unchanged result is not pushed. A change
-caused by the clock alone, as in `WHERE moment > now()`, shows with the next change of a row.
+result of the query, and many commits cost a slow subscriber only one run. An unchanged result is not pushed. The query
+also runs again after each change of the catalog, such as a REVOKE, and every second if the clock alone can change its
+result, as in `WHERE moment > now()` or by rows that expire.
 
     hub --> LiveResult --+-- LiveQuery     each holds the rows that it was given last, and gets
                          +-- LiveQuery     what has changed from there to the newest result
@@ -34,8 +35,10 @@ from phantomdb.core.tables.subscription import Subscription
 from phantomdb.core.values import BYTES, Kind, Type
 
 if TYPE_CHECKING:
+    from phantomdb.core.access.guard import Guarded
     from phantomdb.core.query.planning.dependencies import Dependency
     from phantomdb.core.query.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
 
 Row = tuple[Any, ...]
 Rows = dict[Any, Row]                    # in result order, by identity
@@ -132,6 +135,10 @@ class LiveResult:
         self._rows: Rows | None = None
         self._updates: dict[int, tuple[Rows | None, Any]] = {}               # by id of the previous rows
         self._outdated_ts = self._seen_ts = 0
+        self._is_due = False                                 # by the clock or the catalog, whatever the timestamps say
+        self._follows_clock = False
+        self._guarded: Guarded[plan.Query] | None = None     # None: no rule concerns the session
+        self._parameters: Sequence[Any] = ()                 # with those of the policies
         self._bound: BoundQuery | None = None
         bound = bind()
         self._plan(bound)
@@ -150,7 +157,7 @@ class LiveResult:
             if self.subscribers:
                 return
             self._forget()
-        self.session.engine.live.watch(self, ())
+        self.session.engine.live.forget(self)
 
     def _forget(self) -> None:
         """Unregisters this result, so that later subscribers get a new one."""
@@ -166,6 +173,11 @@ class LiveResult:
         for subscriber in subscribers:
             subscriber._wake()
 
+    def _due(self) -> None:
+        """The hub calls this when the catalog has changed, and every second if the result follows the clock."""
+        self._is_due = True
+        self._outdated(self._outdated_ts)
+
     def _fail(self, error: PhantomError) -> None:
         """Ends all subscriptions to it."""
         with _mutex:
@@ -179,7 +191,7 @@ class LiveResult:
     def since(self, before: Rows | None) -> tuple[Rows, Any]:
         """(the current rows, the update for a subscriber that has `before`). The update is None if nothing changed."""
         with self._running:
-            if self._rows is None or self._outdated_ts > self._seen_ts or (
+            if self._rows is None or self._is_due or self._outdated_ts > self._seen_ts or (
                     before is None and self._seen_ts < self.session.engine.store.engine.visible_timestamp):
                 try:                                         # a first result has all that is committed
                     self._renew()
@@ -190,6 +202,7 @@ class LiveResult:
             return self._rows, None if before is self._rows else self._update(before)
 
     def _renew(self) -> None:
+        self._is_due = False
         rows = self._by_identity(self._run())
         if self._rows is not None and self._is_equal(self._rows, rows):
             self._updates.pop(id(None), None)                # the next first result has a newer timestamp
@@ -222,14 +235,16 @@ class LiveResult:
         session = self.session
         while True:
             bound = self._bound or self._plan(self._bind())
+            if self._guarded is not None and self._follows_clock:
+                self._watch(bound)                           # the values before its parameters may be of the time
             if self._unwatched is not None:
-                session.engine.live.watch(self, self._unwatched)
+                session.engine.live.watch(self, self._unwatched, follows_clock=self._follows_clock)
                 self._unwatched = None
                 if not self.subscribers:                     # the last has left meanwhile
-                    session.engine.live.watch(self, ())
+                    session.engine.live.forget(self)
             self._seen_ts = session.engine.store.engine.visible_timestamp    # a commit after it may be in the result
             try:                                                             # already: then a run finds nothing new
-                result = session.execute(bound.query, bound.parameters, version=bound.version)
+                rows = self._execute(bound)
             except StalePlan:
                 self._bound = None
                 continue
@@ -240,26 +255,46 @@ class LiveResult:
                 self._bound = None
                 continue
             if session.read_inside is None or session.read_inside <= self._watched_inside:
-                return result.fetchall()
-            self._watch_inside(bound, session.read_inside)
+                return rows
+            self._watched_inside = frozenset(session.read_inside)
+            self._watch(bound)
 
-    def _watch_inside(self, bound: BoundQuery, relations: set[int]) -> None:
-        """Adds the tables that the query's functions have read. Any change of them may change the result."""
-        from phantomdb.core.query.planning.dependencies import Dependency, dependencies_of
-        self._watched_inside, catalog = frozenset(relations), self.session.catalog
-        tables = {table for relation in relations for table in catalog.tables_below(relation)}
-        self._unwatched = (*dependencies_of(bound.query, bound.parameters),
+    def _execute(self, bound: BoundQuery) -> list[Row]:
+        session = self.session
+        if self._guarded is None:
+            return session.execute(bound.query, bound.parameters, version=bound.version).fetchall()
+
+        def work(rows: RowTransaction) -> list[Row]:
+            if rows.catalog.version != bound.version:
+                raise StalePlan
+            return session.query_unguarded(rows, bound.query, self._parameters)
+
+        return session.run(work, writes=False)
+
+    def _watch(self, bound: BoundQuery) -> None:
+        """Finds the rows that the result depends on. Of the tables that its functions have read, that is all rows."""
+        from phantomdb.core.query.planning.dependencies import Dependency, dependencies_of, follows_clock
+        catalog, guarded = self.session.catalog, self._guarded
+        self._parameters = bound.parameters if guarded is None else guarded.parameters(self.session, bound.parameters)
+        tables = {table for relation in self._watched_inside for table in catalog.tables_below(relation)}
+        self._unwatched = (*dependencies_of(bound.query, self._parameters),
                            *[Dependency(table, (), (), None) for table in sorted(tables)])
+        self._follows_clock = follows_clock((bound.query, *(() if guarded is None else guarded.lifted)), catalog,
+                                            [dependency.table for dependency in self._unwatched])
 
     def _plan(self, bound: BoundQuery) -> BoundQuery:
-        query = bound.query
+        """The query as it runs: with the policies, whose tables are dependencies, too, and then the keys of its
+        rows."""
+        while (catalog := self.session.catalog).version != bound.version and self.session.limits(catalog) is not None:
+            bound = self._bind()
+        self._guarded = self.session.guarded(bound.query, catalog)
+        query = bound.query if self._guarded is None else self._guarded.statement
         if self._has_steps and bound.key is None:
             query, self._has_keys = self.session.executor.prepared.derived(query, identified)
         self.names, self.types = bound.query.names, tuple([column.type for column in bound.query.columns])
-        from phantomdb.core.query.planning.dependencies import dependencies_of
-        self._unwatched = dependencies_of(query, bound.parameters)
         self._bound = bound._replace(query=query)
         self._watched_inside = frozenset[int]()
+        self._watch(self._bound)
         self.session.read_inside = set()
         return self._bound
 

@@ -154,7 +154,7 @@ class QueryExecutor:
             return nullcontext()
         if rows.transaction.core.write_count:
             raise FeatureNotSupported("this query cannot call a user's function in a transaction that has written")
-        return context.use(replace(context.current(), routines=self.session.engine.detached_routines()))
+        return context.use(replace(context.current(), routines=self.session.engine.detached_routines(self.session)))
 
     def _tables(self, rows: RowTransaction, parameters: Sequence[Any]) -> TransactionSource:
         """The tables that the vector executor may scan."""

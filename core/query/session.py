@@ -11,6 +11,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
+from functools import cache, partial
+from importlib import import_module
+from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.dataclass import dataclass
@@ -27,7 +30,7 @@ from phantomdb.core.query.fast.prepared import PreparedQueries
 from phantomdb.core.query.planning.facts import WRITES, facts
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.session_services import SessionLocks, SessionSequences
-from phantomdb.core.query.session_routines import SessionRoutines
+from phantomdb.core.query.session_routines import SessionRoutines, SettingsOnDemand
 from phantomdb.core.query.session_state import Cursor, OpenDatabase, SessionSettings, SessionState
 from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.stopping import thread
@@ -35,12 +38,15 @@ from phantomdb.core.tables.temporary import mark
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, Tries
 
 if TYPE_CHECKING:
+    from phantomdb.core.access.guard import Guarded
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.work import BuildIndex, Change
     from phantomdb.core.query.result import Result, RowStream
+    from phantomdb.core.tables.live import ChangeStream
     from phantomdb.core.tables.rows import ConstraintModes, RowTransaction
 
 T = TypeVar("T")
+S = TypeVar("S", bound=plan.Statement)
 MAX_DEPTH = 30                           # of nested statements in triggers and functions
 MAX_REPEATS = 8                          # of a statement whose routines take other locks each time
 RETRY_TIMEOUT_S = 10.0                   # of a statement in a transaction of its own
@@ -69,7 +75,10 @@ class Session(SessionState):
     def __init__(self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
                  ) -> None:
         super().__init__(database, name, user, role)
-        self.executor = Executor(self, self.engine.shared(PreparedQueries, self.engine))
+        self.executor = self._unguarded = Executor(self, self.engine.shared(PreparedQueries, self.engine))
+        self._guarded: Executor | None = None
+        if role is not Role.ADMIN:
+            self._choose_executor()
         self._owns_transaction = True
         self._savepoints: list[Savepoint] = []
         self._later: list[BuildIndex] = []                   # indexes to be built after the commit
@@ -89,12 +98,58 @@ class Session(SessionState):
         session.take_identity(self)
         return session
 
+    def note_role(self) -> None:
+        super().note_role()
+        self._choose_executor()
+
+    def _choose_executor(self) -> None:
+        """Only the admin's plans run as they are."""
+        if self.role is Role.ADMIN:
+            self.executor = self._unguarded
+        else:
+            self.executor = self._guarded = self._guarded or _access("executor").GuardedExecutor(self._unguarded)
+
+    def _configuration(self) -> statement_context.Configuration:
+        return self.configuration or SettingsOnDemand(self)
+
+    def guard(self, rows: RowTransaction) -> RowTransaction:
+        """The rows as the session's role may use them (core/access/rows.py)."""
+        if self.limits(rows.catalog) is None:
+            return rows
+        guarded: RowTransaction = _access("rows").GuardedRows(self, rows.unguarded)
+        return guarded
+
+    def guarded(self, statement: S, catalog: Catalog) -> Guarded[S] | None:
+        """The statement as it runs for the session's role; None: as it is. InsufficientPrivilege."""
+        prepared: Any = self.executor.prepared
+        guarded: Guarded[S] | None = None if self.role is Role.ADMIN else prepared.guarded(statement, catalog)
+        return guarded
+
+    def query_unguarded(self, rows: RowTransaction, query: plan.Query, parameters: Sequence[Any]
+                        ) -> list[tuple[Any, ...]]:
+        """The rows of a query that has passed the guard."""
+        return self._unguarded.rows_of(query, rows.unguarded, parameters)
+
+    def changes(self, tables: Iterable[int | str] | None = None, since: int | None = None,
+                timeout_s: float | None = None, *, has_definitions: bool = False) -> ChangeStream:
+        """Database.changes() with the rows and columns that the session's role may read. Tables are given by name or
+        id. InsufficientPrivilege."""
+        ids = None if tables is None else [table if isinstance(table, int) else self.engine.table_ids([table])[0]
+                                           for table in tables]
+        if self.role is Role.ADMIN:
+            from phantomdb.core.tables import live
+            return live.ChangeStream(self.engine.live, ids, since, timeout_s, has_definitions=has_definitions)
+        stream: ChangeStream = _access("changes").GuardedChanges(self.another(), ids, since, timeout_s,
+                                                                 has_definitions)
+        return stream
+
     def nested(self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool) -> T:
         """Calls `function`, whose statements run inside the running one, in the transaction of `rows`. They cannot end
         it, and their errors do not fail it. StatementTooComplex: routines are nested too deeply."""
         if self.depth >= MAX_DEPTH:
             raise StatementTooComplex(f"stack depth limit exceeded: triggers and functions may be nested {MAX_DEPTH} "
                                       "deep")
+        rows = rows.unguarded
         before = self._transaction, self.rows, self._owns_transaction, self.is_enclosed, self.is_read_only
         if self._transaction is None and self.settings.get("default_transaction_read_only") == "on":
             self.is_read_only = True
@@ -112,6 +167,9 @@ class Session(SessionState):
         return self.run(lambda rows: self.nested(rows, function, is_enclosed=False), writes=False, uses_rows=False)
 
     def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
+        return self.guard(self._all_rows_of(transaction))
+
+    def _all_rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         rows = super().rows_of(transaction)
         rows.routines = SessionRoutines(self, rows)
         return rows
@@ -162,7 +220,7 @@ class Session(SessionState):
 
     def _start(self, transaction: KeyTransaction) -> None:
         self._transaction, self._owns_transaction = transaction, True
-        self.rows = self.rows_of(transaction)
+        self.rows = self._all_rows_of(transaction)
         self._stored_version = self.rows.catalog.stored_version
         self.is_failed = False
         self._savepoints.clear()
@@ -277,7 +335,9 @@ class Session(SessionState):
         """Calls `function` with the rows of the open transaction, or of a new one that is then committed. `uses_rows`
         False: only the routines that it calls read or write any."""
         if writes and not self.may_write:
-            self.require(Role.WRITER, "change rows")
+            self.require_writing("change rows")
+        if self.role is not Role.ADMIN:
+            function = partial(self._run_guarded, function)
         if self.depth:                                       # the timeout is that of the outermost statement
             return self._run_inside(function, writes, uses_rows)
         before, self.cancellation = self.cancellation, Cancellation(self.statement_timeout_s, self.within)
@@ -293,6 +353,24 @@ class Session(SessionState):
             self.cancellation = before
             if self._transaction is None:
                 self.release_locks(are_local=True)
+
+    def _run_guarded(self, function: Callable[[RowTransaction], T], rows: RowTransaction) -> T:
+        try:
+            return function(self.guard(rows))
+        except QueryError as error:
+            self._hide_values(error, rows)
+            raise
+
+    def _hide_values(self, error: QueryError, rows: RowTransaction) -> None:
+        if error.detail and (rights := self.limits(rows.catalog)) is not None:
+            _access("rows").hide_values(error, rights, rows.catalog)
+
+    def _run_deferred(self, rows: RowTransaction) -> None:
+        try:
+            rows.check_deferred()
+        except QueryError as error:
+            self._hide_values(error, rows)
+            raise
 
     def _run_inside(self, function: Callable[[RowTransaction], T], writes: bool, uses_rows: bool) -> T:
         transaction, rows = self._require()
@@ -348,9 +426,9 @@ class Session(SessionState):
         """IntegrityViolation."""
         if rows.transaction.settles:
             self.renew(rows)
-            self._run_settled(lambda rows: rows.check_deferred(), rows.transaction, rows)
+            self._run_settled(self._run_deferred, rows.transaction, rows)
         else:
-            rows.check_deferred()
+            self._run_deferred(rows)
 
     def _run_alone(self, function: Callable[[RowTransaction], T], writes: bool) -> T:
         if writes and self.settings.get("default_transaction_read_only") == "on":
@@ -362,14 +440,14 @@ class Session(SessionState):
             # A single statement that is retried after each conflict satisfies "read committed" at either level.
             transaction = self._database.transaction(
                 isolation="serializable" if self.default_isolation == "serializable" else "snapshot")
-            rows = self.rows_of(transaction)
+            rows = self._all_rows_of(transaction)
             self._later.clear()
             self._is_alone = self.is_enclosed = True
             is_committed = False
             try:
                 with self.context(rows):
                     result = function(rows)
-                    rows.check_deferred()
+                    self._run_deferred(rows)
                     if self._temporary.at_commit and (writes or transaction.core.write_count):
                         self._end_temporary(rows)
                 is_deferred = self.commits is not None and self.commits.take(
@@ -399,10 +477,11 @@ class Session(SessionState):
 
     def context(self, rows: RowTransaction) -> AbstractContextManager[None]:
         """now(), current_user and the like, for the duration of a statement."""
+        rows = rows.unguarded
         return statement_context.use(statement_context.StatementContext(
             now=rows.now, timezone=self.settings.get("timezone", "UTC"), user=self.user, database=self.name,
             session_user=self.session_user, role=self.role,
-            search_path=self.search_path, configuration=self.configuration, sequences=SessionSequences(self, rows),
+            search_path=self.search_path, configuration=self._configuration(), sequences=SessionSequences(self, rows),
             locks=SessionLocks(self, rows), routines=SessionRoutines(self, rows), catalog=rows.catalog,
             cancellation=self.cancellation, measure=self.engine.figures.size_of, caller=(self, rows),
             process_id=0 if self.backend is None else self.backend.number))
@@ -475,7 +554,13 @@ class Session(SessionState):
         are validated at every isolation level. InsufficientPrivilege: the session's role is below `least`, and the
         change affects more than its temporary objects."""
         _ = self.engine.upkeep                               # upkeep starts with the first definition
+        rows = rows.unguarded
+        if isinstance(self.role, str):                       # not even temporary ones
+            self.require(Role.WRITER, "change definitions")
         change = apply(rows.catalog)
+        database = change.catalog.database(self.name)
+        if database is not None and database.default_grants:
+            change = change._replace(catalog=_access("grants").with_defaults_applied(rows.catalog, change.catalog))
         if change.work:
             return self._define_with_work(rows, change, least)
         self._set_catalog(rows, change.catalog, least)
@@ -538,6 +623,7 @@ class Session(SessionState):
 
     def _end_temporary(self, rows: RowTransaction) -> None:
         """Applies the ON COMMIT clauses of temporary tables."""
+        rows = rows.unguarded
         for number, is_dropped in self._temporary.at_commit.items():
             if rows.catalog.get(number) is None:             # dropped, or never committed
                 continue
@@ -558,6 +644,12 @@ class Session(SessionState):
         self.release_locks()
         with suppress(PhantomError):                         # on failure, the next open drops them
             self.discard_temporary()
+
+
+@cache
+def _access(module: str) -> ModuleType:
+    """A module of core/access, which a program that is the admin never loads."""
+    return import_module(f"phantomdb.core.access.{module}")
 
 
 def _require_version(rows: RowTransaction, version: int | None) -> None:

@@ -7,7 +7,7 @@ again if the routine has taken a lock that another transaction may have held sin
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from threading import local
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import ref
@@ -30,6 +30,7 @@ class CallingSession(Protocol):
     """What routines need of a Session."""
 
     is_read_only: bool
+    settings: dict[str, str]
     trigger_depth: int
 
     @property
@@ -39,6 +40,8 @@ class CallingSession(Protocol):
     def nested(self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool) -> T: ...
     def run(self, function: Callable[[RowTransaction], T], *, writes: bool = True) -> T: ...
     def frontend(self, name: str) -> Any: ...
+
+    def take_identity(self, other: Any) -> None: ...
 
 
 class SessionRoutines:
@@ -101,8 +104,9 @@ class DetachedRoutines:
 
     trigger_depth = 0
 
-    def __init__(self, open_session: Callable[[str], CallingSession], catalog: Callable[[], Catalog]) -> None:
-        self._open_session, self._catalog = open_session, catalog
+    def __init__(self, open_session: Callable[[str], CallingSession], catalog: Callable[[], Catalog],
+                 caller: object = None) -> None:
+        self._open_session, self._catalog, self._caller = open_session, catalog, caller
         self._threads = local()
 
     def call(self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
@@ -113,10 +117,35 @@ class DetachedRoutines:
             catalog = self._catalog()
             schema = catalog.schema_by_id(_function(catalog, function).schema)
             session = sessions[function] = self._open_session(catalog.objects[schema.database].name)
+            if self._caller is not None:
+                session.take_identity(self._caller)
             session.search_path = tuple(dict.fromkeys((schema.name, *context.current().search_path, DEFAULT_SCHEMA)))
         session = sessions[function]
-        return session.run(lambda rows: SessionRoutines(session, rows).call(function, arguments, False, columns),
-                           writes=False)
+        return session.run(lambda rows: SessionRoutines(session, rows.unguarded).call(
+            function, arguments, False, columns), writes=False)
+
+
+class SettingsOnDemand:
+    """The settings of a session that has not used SQL, whose frontend keeps them: a policy may ask for one."""
+
+    text, chance = "", None
+
+    def __init__(self, session: CallingSession) -> None:
+        self._session = session
+
+    def _kept(self) -> context.Configuration:
+        configuration: context.Configuration = self._session.frontend("sql").configuration
+        return configuration
+
+    def show(self, name: str) -> str | None:
+        is_programs = "." in name and not name.startswith("phantomdb.")
+        return self._session.settings.get(name) if is_programs else self._kept().show(name)
+
+    def all(self) -> Iterable[tuple[str, str, str]]:
+        return self._kept().all()
+
+    def change(self, name: str, value: str, is_local: bool) -> str:
+        return self._kept().change(name, value, is_local)
 
 
 def _function(catalog: Catalog, number: int) -> Function:

@@ -52,16 +52,22 @@ class SessionSequences:
             raise WrongObjectType(f'"{name}" is not a sequence')
         return relation
 
+    def _allowed(self, sequence: SequenceObject, *privileges: str) -> SequenceObject:
+        """InsufficientPrivilege: the session's role has none of the privileges."""
+        if (rights := self._session.limits(self._rows.catalog)) is not None:
+            rights.require_one(privileges, sequence)
+        return sequence
+
     def next_value(self, name: str) -> int:
-        self._session.require(Role.WRITER, "take values of sequences")
-        sequence = self._find(name)
+        self._session.require_writing("take values of sequences")
+        sequence = self._allowed(self._find(name), "usage", "update")
         value = self._rows.sequences.next(sequence)
         self._session.sequence_values[sequence.id] = value
         self._session.sequence_values[0] = value
         return value
 
     def current_value(self, name: str) -> int:
-        sequence = self._find(name)
+        sequence = self._allowed(self._find(name), "usage", "select")
         values = self._session.sequence_values
         if sequence.id not in values:
             raise UndefinedObject(f'currval of sequence "{sequence.name}" is not yet defined in this session')
@@ -69,7 +75,7 @@ class SessionSequences:
 
     def state(self, sequence: int) -> tuple[int, int, bool]:
         """last_value, log_cnt and is_called of the sequence with this id."""
-        value, is_called = self._rows.sequences.current(self._rows.catalog.sequence(sequence))
+        value, is_called = self._rows.sequences.current(self._allowed(self._rows.catalog.sequence(sequence), "select"))
         return value, 0, is_called
 
     def last_value(self) -> int:
@@ -79,8 +85,8 @@ class SessionSequences:
         return values[0]
 
     def set_value(self, name: str, value: int, is_called: bool) -> int:
-        self._session.require(Role.WRITER, "set sequences")
-        sequence = self._find(name)
+        self._session.require_writing("set sequences")
+        sequence = self._allowed(self._find(name), "update")
         self._rows.sequences.set(sequence, value, is_called)
         if is_called:
             self._session.sequence_values[sequence.id] = value

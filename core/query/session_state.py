@@ -9,6 +9,7 @@ from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.advisory_locks import AdvisoryHolder
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.query.context import Configuration, StatementContext
 from phantomdb.core.query.errors import InsufficientPrivilege, InvalidParameterValue, InvalidTransactionState
 from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role
 from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S, Isolation, KeyTransaction
@@ -22,7 +23,6 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.backends import Backend
     from phantomdb.core.query.cancellation import Cancellation
-    from phantomdb.core.query.context import Configuration
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.tables.fields import KnownFields
     from phantomdb.core.tables.rows import RowTransaction
@@ -156,9 +156,16 @@ class SessionState:
 
     def require(self, role: Role, what: str) -> None:
         """Raises InsufficientPrivilege unless the session has at least this role."""
+        if not self.may_write:
+            require(Role.READER, role, what)
         if self.role is not Role.ADMIN:
             level = self.rights.level if isinstance(self.role, str) else None
             require(level if level is not None and level >= role else self.role, role, what)
+
+    def require_writing(self, what: str) -> None:
+        """Refuses a reader. What a role of the catalog may write is for its grants to say."""
+        if not self.may_write:
+            require(Role.READER, Role.WRITER, what)
 
     # ---------------------------------------------------------------- the role
 
@@ -180,13 +187,13 @@ class SessionState:
             return self.engine.fields.declared(table)
         return self.engine.fields.of(table, self.rows)
 
-    def require_role(self, name: str, setting: str) -> None:
-        """Checks a value for the setting "role" or "session_authorization". InvalidParameterValue: there is no such
-        role. InsufficientPrivilege: the session may not take it."""
+    def require_role(self, name: str | None, setting: str) -> None:
+        """Checks a value for the setting "role" or "session_authorization"; None: its default. InvalidParameterValue:
+        there is no such role. InsufficientPrivilege: the session may not take it."""
         if self.is_in_definer:
             raise InsufficientPrivilege(f'cannot set parameter "{setting}" within security-definer function')
         user, role = self.login if setting != "role" else self._authorized()
-        if name == ("none" if setting == "role" else user):
+        if name is None or name == ("none" if setting == "role" else user):
             return
         catalog = self.catalog
         if name not in BUILT_IN and name != OWNER and catalog.role(name) is None:
@@ -195,6 +202,14 @@ class SessionState:
         if role is not Role.ADMIN and (setting != "role" or name not in memberships(catalog, str(role),
                                                                                     only_inherited=False)):
             raise InsufficientPrivilege(f'permission denied to set {setting.replace("_", " ")} "{name}"')
+
+    def log_in_as(self, role: AnyRole) -> None:
+        """Takes a role for good, which no statement can undo. Errors as for SET ROLE."""
+        if role != self.role:
+            self.require_role(str(role), "role")
+            self.require_writing("open sessions with another role")
+            self.login = role if isinstance(role, str) else self.user, role
+            self.note_role()
 
     def _authorized(self) -> tuple[str, AnyRole]:
         """The user and the role before SET ROLE."""
@@ -221,6 +236,15 @@ class SessionState:
         finally:
             self.is_in_definer = before
             self.note_role()
+
+    def context_without_rows(self) -> StatementContext:
+        """The context for what is computed from the user, the settings and the time alone."""
+        return StatementContext(now=self.engine.tables.clock() if self.rows is None else self.rows.now,
+                                timezone=self.scope[1], user=self.user, session_user=self.session_user, role=self.role,
+                                database=self.name, search_path=self.search_path, configuration=self._configuration())
+
+    def _configuration(self) -> Configuration | None:
+        return self.configuration
 
     def take_identity(self, other: SessionState) -> None:
         """Makes a new session see what `other` sees."""

@@ -81,11 +81,11 @@ class KeyTransaction(Resource):
     """A unit of work that takes effect completely or not at all, and in isolation. Use it in one thread at a time."""
 
     def __init__(self, store: LocalStore, prefix: int, isolation: Isolation = "serializable",
-                 age: int | None = None) -> None:
+                 age: int | None = None, as_of: int = 0) -> None:
         if isolation not in ISOLATIONS:
             raise InvalidArgument(f"isolation must be one of {ISOLATIONS}, not {isolation!r}")
         self.isolation: Isolation = isolation
-        self.core = TransactionCore(store.engine, isolation == "serializable", 0, store.transaction_bytes)
+        self.core = TransactionCore(store.engine, isolation == "serializable", as_of, store.transaction_bytes)
         self.term = store.term
         self._locks = self.term.locks
         self._holder = LockHolder(self.core.snapshot_timestamp if age is None else age)

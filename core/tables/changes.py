@@ -23,7 +23,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
 from phantomdb.core.storage.feed import Batch, batches_of, open_feed
 from phantomdb.core.tables.index_layout import ID_BYTES, Row
-from phantomdb.core.tables.rows import TableStore
+from phantomdb.core.tables.rows import HIDDEN, TableStore
 from phantomdb.core.values import Value
 
 
@@ -38,9 +38,10 @@ class RowChange(NamedTuple):
     new: Row | None
 
     def values(self, row: Row | None) -> dict[str, Value] | None:
-        """`old` or `new` as a dict by column name."""
+        """`old` or `new` as a dict by column name, without the columns that are hidden from the subscriber."""
+        hidden: object = HIDDEN
         return None if row is None else {
-            column.name: value for column, value in zip(self.table.columns, row, strict=True)}
+            column.name: value for column, value in zip(self.table.columns, row, strict=True) if value is not hidden}
 
 
 class RowBatch(NamedTuple):

@@ -24,7 +24,9 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
+from phantomdb.core.query import context
 from phantomdb.core.query.values.dynamic_types import type_of
+from phantomdb.core.roles import Role
 from phantomdb.core.values import (
     ANY, BIGINT, BOOL, BYTES, DOUBLE, JSON, JSON_NULL, NUMERIC, TEXT, TIMESTAMPTZ, Kind, Type, array,
 )
@@ -288,7 +290,11 @@ class FieldsCache:
         """The columns that SQL shows for a table; for a collection, those that `SELECT *` returns."""
         if not table.is_flexible:
             return table.columns
-        fields = [field for field in self.of(table, rows) if field.name not in (FLEXIBLE_FIELDS, DOCUMENT_COLUMN)]
+        known, role = self.of(table, rows), context.current().role
+        if role is not Role.ADMIN and rows is not None:      # the executors ask with all rows
+            from phantomdb.core.access.rights import rights_of
+            known = known if rights_of(rows.catalog, role).sees_all(table) else self.declared(table)
+        fields = [field for field in known if field.name not in (FLEXIBLE_FIELDS, DOCUMENT_COLUMN)]
         return (*(Column(number, field.name, column_type(field.type), not field.is_required)
                   for number, field in enumerate(fields, 1)), Column(len(fields) + 1, DOCUMENT_COLUMN, JSON, False))
 

@@ -15,6 +15,7 @@ The thread runs while there are subscribers.
 from __future__ import annotations
 
 import threading
+import time
 from collections import defaultdict, deque
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any, Protocol
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.rows import TableStore
 
 QUEUED_CHANGES = 1000                    # queued for one ChangeStream; beyond this it reads from the feed itself
+CLOCK_S = 1.0                            # between the runs of a query whose result follows the clock
 MOST_AT_ONCE = 500                       # changes processed while the lock is held
 
 
@@ -46,6 +48,11 @@ class Watcher(Protocol):
         """They were changed by the commit of `timestamp` or an earlier one. Called in the hub's thread."""
 
     def _fail(self, error: PhantomError) -> None: ...
+
+
+class QueryWatcher(Watcher, Protocol):
+    def _due(self) -> None:
+        """The catalog has changed, or time has passed. Called in the hub's thread."""
 
 
 class ChangeHub:
@@ -59,7 +66,10 @@ class ChangeHub:
         self._notified = threading.Condition(self._mutex)    # notified when _notified_ts advances
         self._notified_ts = 0                                # subscribers know of all commits up to this timestamp
         self._streams: set[ChangeStream] = set()
-        self._watchers: dict[Watcher, Collection[Dependency]] = {}
+        self._watchers: dict[QueryWatcher, Collection[Dependency]] = {}
+        self._by_clock: set[QueryWatcher] = set()            # those whose results follow the clock
+        self._due_at = 0.0                                   # when these run next
+        self._watched_version: bytes | None = None           # the catalog's version that all watchers know
         self._watched: dict[int, _WatchedTable] = {}
         self._wanted: frozenset[int] | None = frozenset()    # tables with subscribers; None: all
         self._position_ts = 0                                # later subscribers get only newer batches
@@ -70,20 +80,34 @@ class ChangeHub:
 
     # ---------------------------------------------------------------- subscribers
 
-    def watch(self, watcher: Watcher, dependencies: Collection[Dependency]) -> None:
+    def watch(self, watcher: QueryWatcher, dependencies: Collection[Dependency], *, follows_clock: bool = False
+              ) -> None:
         """Replaces the dependencies of `watcher`."""
+        dependencies = dict.fromkeys(dependencies)
         with self._mutex:
-            self._check_open(dependencies)
-            for dependency in self._watchers.pop(watcher, ()):
-                watched = self._watched[dependency.table]
-                watched.remove(dependency, watcher)
-                if not watched.by_dependency:
-                    del self._watched[dependency.table]
+            self._check_open((watcher,))
+            self._remove(watcher)
+            if not self._watchers:
+                self._watched_version = self._catalog_keys.get(VERSION_KEY)
             for dependency in dependencies:
                 self._watched.setdefault(dependency.table, _WatchedTable()).add(dependency, watcher)
-            if dependencies:
-                self._watchers[watcher] = dependencies
+            self._watchers[watcher] = dependencies
+            if follows_clock:
+                self._by_clock.add(watcher)
             self._subscribers_changed()
+
+    def forget(self, watcher: QueryWatcher) -> None:
+        with self._mutex:
+            self._remove(watcher)
+            self._subscribers_changed()
+
+    def _remove(self, watcher: QueryWatcher) -> None:
+        self._by_clock.discard(watcher)
+        for dependency in self._watchers.pop(watcher, ()):
+            watched = self._watched[dependency.table]
+            watched.remove(dependency, watcher)
+            if not watched.by_dependency:
+                del self._watched[dependency.table]
 
     def add_stream(self, stream: ChangeStream) -> int:
         """Adds a stream. It will receive the batches after the returned timestamp."""
@@ -109,7 +133,7 @@ class ChangeHub:
         for stream in self._streams:
             wanted = None if wanted is None or stream._wanted is None else wanted | stream._wanted
         self._wanted = None if wanted is None else frozenset(wanted)
-        if self._runner is None and not self._is_closed and (self._streams or self._watched):
+        if self._runner is None and not self._is_closed and (self._streams or self._watchers):
             reader = _Reader(self.tables)
             self._position_ts = reader.position_ts
             self._runner = threading.Thread(target=self._loop, args=(reader,), name="phantomdb-live", daemon=True)
@@ -144,6 +168,7 @@ class ChangeHub:
                         self._publish(reader, batch)
                     else:
                         self._tell_definitions(now_ts)
+                    self._tell_watchers()
                     self._settled(now_ts if batch is None else batch.timestamp)
                     if batch is None:
                         reader.wait()
@@ -169,7 +194,7 @@ class ChangeHub:
 
     def _has_subscribers(self) -> bool:
         with self._mutex:
-            if (self._streams or self._watched) and not self._is_closed:
+            if (self._streams or self._watchers) and not self._is_closed:
                 return True
             self._runner = None                              # the next subscriber starts another
             return False
@@ -202,6 +227,17 @@ class ChangeHub:
             self._version = version
         for stream in streams:
             stream._put(RowBatch(now_ts, ()))
+
+    def _tell_watchers(self) -> None:
+        """Has queries run again for what changes no row: a definition, a grant or a policy, or the time."""
+        with self._mutex:
+            due: Collection[QueryWatcher] = ()
+            if self._watchers and self._watched_version != (version := self._catalog_keys.get(VERSION_KEY)):
+                self._watched_version, due = version, list(self._watchers)
+            elif self._by_clock and (now := time.monotonic()) >= self._due_at:
+                self._due_at, due = now + CLOCK_S, list(self._by_clock)
+        for watcher in due:
+            watcher._due()
 
     def _start_anew(self, position_ts: int) -> None:
         with self._mutex:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from phantomdb.core._ext.rows.writes import fence
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
@@ -128,6 +128,10 @@ class RowTransaction:
     def sees_all(self, table: Table) -> bool:
         """Whether no row or column of the table is hidden."""
         return True
+
+    def writer_class(self) -> Callable[..., Any] | None:
+        """What RowStatement makes its writers of; None: TableWriter."""
+        return None
 
     @property
     def now(self) -> datetime.datetime:

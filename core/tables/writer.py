@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core.tables.index_layout import IndexLayout, Row
+from phantomdb.core.tables.rows import RowTransaction, get_validated
 
 if TYPE_CHECKING:
-    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.tables.rules import TableRules
 
 
@@ -21,7 +21,7 @@ class TableWriter(RowWriter):
 
     def __init__(self, rules: TableRules, rows: RowTransaction, unfinished: Unfinished) -> None:
         super().__init__(rules, rows.transaction.core, rows, rows.sequences, unfinished)
-        self.layout = rules.layout
+        self.layout, self._space = rules.layout, rows.space
         self.last_key = b""                                  # the row key of the row that was last inserted or updated
         self._all = tuple(range(len(rules.table.columns)))
         self._touched: set[bytes] = set()                    # row keys that this statement has changed
@@ -47,6 +47,14 @@ class TableWriter(RowWriter):
             return False
         self._touched.add(row_key)
         return self.delete_one(self.rules.deleting(), row_key)
+
+    def holder(self, index: int, values: Sequence[object]) -> bytes | None:
+        """For an upsert: the key of the row that has these values of a unique index, or may have them of the primary
+        key, for which `index` is the table's id."""
+        if index == self.layout.table.id:
+            return self.layout.keys.encode(values)
+        entries = self.layout.index(index).keys
+        return get_validated(self._space, entries.prefix + entries.encode(values))
 
     def _noted(self, written: tuple[bytes, Row] | None) -> Row | None:
         if written is None:

@@ -159,6 +159,8 @@ class Collection:
         """The number of documents. For a large collection it is the last count, if few documents have changed since."""
         core = self._runner.session(None)
         table = find(core, core.catalog, self.name)
+        if table is not None and (rights := core.limits(core.catalog)) is not None and not rights.sees_all(table):
+            return self.count_documents({}, maxTimeMS=maxTimeMS)         # the last count includes hidden documents
         count = 0 if table is None else row_count(core.engine, table)
         return count if count > FEW_ROWS else self.count_documents({}, maxTimeMS=maxTimeMS)
 

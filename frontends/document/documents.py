@@ -36,15 +36,13 @@ from phantomdb.frontends.document.filters import TRUE, Filter
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.sizes import check_size
 from phantomdb.frontends.document.sorting import compile_sort_key
-from phantomdb.frontends.document.tables import ID, DocumentTable, document_table
+from phantomdb.frontends.document.tables import ID, DocumentTable
 from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.document_writer import DocumentWriter
     from phantomdb.core._ext.storage.transaction import TransactionCore
-    from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.query.session import Session
 
 FIRST_BATCH = 20                         # documents read at once: few at first, then more
 MOST_BATCH = 1000
@@ -78,12 +76,17 @@ def _pack(match: Match) -> bytes:
 class Documents:
     """Base of both. Each call creates one, and ends its changes with `finish()`."""
 
+    hides_rows = False                                       # or columns, from the session's role
+
     def __init__(self, engine: QueryEngine, table: DocumentTable) -> None:
         self.engine, self.table = engine, table
         self.changed_count = 0
         self.examined_count = 0                              # documents read
         self.first_batch = FIRST_BATCH
         self.check: Callable[[], None] | None = None         # called regularly while reading; may raise
+
+    def aim(self, command: str, update: Any = None) -> None:
+        """Says that the documents found from now on are for an "update", which is given, or a "delete"."""
 
     def find(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> Iterator[Match]:
         """The matching documents, as they are at the call, in the order of `sort`, up to `limit`."""
@@ -213,7 +216,8 @@ class RowDocuments(Documents):
 
     def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
         self._keep_time(filter_)
-        return choose(self.rows.space, self.table, filter_, sort, limit, hint, self.engine.figures.of(self.table.table))
+        return choose(self.rows.unguarded.space, self.table, filter_, sort, limit, hint,
+                      self.engine.figures.of(self.table.table))
 
     def read_single(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None) -> Iterator[Match]:
         test, encoded = filter_.matcher.find, self.table.encoded
@@ -230,7 +234,7 @@ class RowDocuments(Documents):
         return values.decode(data)
 
     def _rows(self, access: AccessPath) -> Iterator[tuple[bytes, Row]]:
-        layout, rows, index = self.table.layout, self.rows, access.index
+        layout, rows, index = self.table.layout, self.rows.unguarded, access.index
         ranges = reversed(access.ranges) if access.is_reverse else access.ranges
         seen: set[bytes] = set()
         for start, stop in ranges:
@@ -301,9 +305,12 @@ class RowDocuments(Documents):
 
     def finish(self) -> None:
         with translated(self.table, self._written[0] if len(self._written) == 1 else None):
-            self._statement.finish()
+            self._finish_statement()
         self._written.clear()
         self._statement, self._writer = RowStatement(self.rows), None        # one changes each row only once
+
+    def _finish_statement(self) -> None:
+        self._statement.finish()
 
     def mark(self) -> int:
         return self.rows.transaction.core.mark()
@@ -433,14 +440,6 @@ class PlainDocuments(Documents):
         self.writer.delete(self.core, match.row_key, match.data)
         self.changed_count += 1
         return True
-
-
-def documents_of(session: Session, rows: RowTransaction, table: Table) -> Documents:
-    """The documents of a table, to read them."""
-    documents = document_table(session.engine, table)
-    if documents.plain is None or not session.engine.shortcuts.are_on:
-        return RowDocuments(rows, session.engine, documents)
-    return PlainDocuments(rows.transaction.core, session.engine, documents, rows)
 
 
 @contextmanager

@@ -13,6 +13,7 @@ from phantomdb.core._ext.rows.document_writer import DocumentWriter
 from phantomdb.core._ext.rows.writes import begin
 from phantomdb.core.catalog.objects import IndexState
 from phantomdb.core.query.fast.statements import FastChange
+from phantomdb.core.roles import Role
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.frontends.document.documents import Documents, PlainDocuments
 from phantomdb.frontends.document.filters import PLAIN
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
 
 T = TypeVar("T")
+_ADMIN = Role.ADMIN
 FEW = 100                                # documents that one call reads
 EXACT = 1 << 53                          # from here on numbers in an index may be rounded
 
@@ -58,8 +60,14 @@ class FastCollection(FastChange):
             return None
         return cls(catalog, documents, DocumentWriter(rules_of(session.engine.tables.layouts, catalog, table.id)))
 
+    def _is_open_to(self, session: Session) -> bool:
+        """Nothing here knows of grants and policies."""
+        return session.role is _ADMIN or not (isinstance(session.role, str) or self.documents.table.has_row_security)
+
     def write(self, session: Session, work: Callable[[Documents], T]) -> tuple[T] | None:
         """Runs `work` in a transaction: (result,). None: nothing was changed, take the general path."""
+        if not self._is_open_to(session):
+            return None
         changed = 0
 
         def apply(core: TransactionCore, _parameters: Any, _rows: object = None) -> tuple[T]:
@@ -79,7 +87,7 @@ class FastCollection(FastChange):
         """The document for {"_id": value}, or None. STALE: take the general path, for example for another filter."""
         identity = filter_.get(ID)
         rows = session.rows
-        if type(identity) not in PLAIN or len(filter_) > 1 or session.is_failed or (
+        if type(identity) not in PLAIN or len(filter_) > 1 or session.is_failed or not self._is_open_to(session) or (
                 self.documents.layout.expiry is not None or (rows is not None and not self.is_for(rows.catalog))):
             return STALE
         if rows is not None:
@@ -89,7 +97,7 @@ class FastCollection(FastChange):
     def change_by_id(self, session: Session, filter_: Mapping[str, Any], change: Callable[[Document], Document] | None
                    ) -> tuple[int, int] | None:
         """Changes the document for {"_id": value}, or deletes it: (matched, changed). None: as for write()."""
-        if type(filter_) is not dict:                        # the general path refuses other types
+        if type(filter_) is not dict or not self._is_open_to(session):       # the general path refuses other types
             return None
         identity = filter_.get(ID)
         if len(filter_) != 1 or type(identity) not in PLAIN or self.documents.validator is not None or (
@@ -116,7 +124,7 @@ class FastCollection(FastChange):
     def find_by_index(self, session: Session, filter_: Mapping[str, Any], most: int = FEW) -> Any:
         """The documents for {path: value}, if an index over the path finds at most `most`. STALE: take the general
         path."""
-        if len(filter_) != 1 or session.rows is not None:
+        if len(filter_) != 1 or session.rows is not None or not self._is_open_to(session):
             return STALE
         (path, value), = filter_.items()
         number = self._indexes.get(path)
@@ -125,6 +133,8 @@ class FastCollection(FastChange):
         return self._plain.equal(number, value, most, self.version_row)
 
     def snapshot(self, session: Session) -> TransactionCore | None:
-        """A snapshot, which the caller rolls back; None: the catalog has changed."""
+        """A snapshot, which the caller rolls back; None: the catalog has changed, or rules concern the session."""
+        if not self._is_open_to(session):
+            return None
         store = session.engine.store
         return begin(store.engine, False, store.transaction_bytes, self.version_row, self.fences[0])

@@ -103,8 +103,8 @@ class RandomSample:
 
     def access_path(self, documents: Documents, filter_: Filter) -> AccessPath | None:
         """None: reading all documents is faster for a sample of this size."""
-        if filter_.tree != TRUE or self.size > counted(documents.engine, documents.table.table
-                                                       ).row_count * SAMPLED_FRACTION:
+        if filter_.tree != TRUE or documents.hides_rows or self.size > counted(
+                documents.engine, documents.table.table).row_count * SAMPLED_FRACTION:
             return None
         return AccessPath(ranges=[documents.table.layout.range()])
 

@@ -95,6 +95,7 @@ class Update:
         """`among`: the documents to look at."""
         outcome = Outcome()
         limit = 0 if self.is_many else 1
+        documents.aim("update", self.source[1])
         for match in documents.read(among, self.filter) if among is not None else find_matches(
                 documents, self.source[0], self.filter, self.collation, self.sort, limit, self.hint):
             changed = self.update.apply(match.document, match.position)
@@ -142,6 +143,7 @@ class Delete:
         """`among`: the documents to look at."""
         outcome = Outcome()
         limit = 0 if self.is_many else 1
+        documents.aim("delete")
         for match in documents.read(among, self.filter) if among is not None else find_matches(
                 documents, self.source, self.filter, self.collation, self.sort, limit, self.hint):
             if not documents.remove(match):

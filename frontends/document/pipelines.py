@@ -16,7 +16,7 @@ from phantomdb.core.catalog.objects import IndexState
 from phantomdb.core.query.errors import StatementTimeout
 from phantomdb.frontends.document import plans
 from phantomdb.frontends.document.access import Sort
-from phantomdb.frontends.document.documents import Documents, Match, PlainDocuments, RowDocuments, documents_of
+from phantomdb.frontends.document.documents import Documents, Match, PlainDocuments, RowDocuments
 from phantomdb.frontends.document.errors import CommandNotSupported, DuplicateKey, ExpressionError
 from phantomdb.frontends.document.expression_base import CHECK
 from phantomdb.frontends.document.expressions import compile_evaluate
@@ -24,6 +24,7 @@ from phantomdb.frontends.document.few import few_of
 from phantomdb.frontends.document.filters import Filter, compile_filter
 from phantomdb.frontends.document.limits import check_of, limited
 from phantomdb.frontends.document.names import create, table_in
+from phantomdb.frontends.document.opening import documents_of, documents_to_change
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.plans import PipelinePlan
 from phantomdb.frontends.document.stage_order import reordered
@@ -197,6 +198,10 @@ class Aggregation:
         """As in MongoDB: the stages, after the source of their documents. `$plan` has the stages that run as one plan,
         `$cursor` how find() serves the first ones. A plan is run."""
         self._rows = rows
+        if (rights := self.session.limits(rows.catalog)) is not None:
+            rights.require_figures("explain", None if any("$lookup" in str(stage) or "$unionWith" in str(stage)
+                                                          for stage in self._pipeline)
+                                   else filter(None, [table_in(self.session, rows, self.name)]))
         if self._facets:
             parts = {title: part.explain(rows, hint)["stages"] for title, part in self._facets.items()}
             return {"stages": [{"$facet": parts}, *self._pipeline[self._matches + 1:]], "ok": 1.0}
@@ -229,7 +234,7 @@ class Aggregation:
         of = document_table(self.session.engine, table)
         is_indexed = any(of.index_keys(index)[0][0] == path for index in (None, *table.indexes)
                          if index is None or (index.state is IndexState.PUBLIC and index.predicate is None))
-        if not is_indexed:
+        if not is_indexed or not self._rows.sees_all(table):
             return LOOKUPS_WITHOUT_INDEX
         return LOOKUPS_WITHOUT_INDEX + int(self.session.engine.figures.of(table).row_count) // DOCUMENTS_PER_LOOKUP
 
@@ -248,7 +253,7 @@ class Aggregation:
                 raise CommandNotSupported(f"{stage} into another database is not supported")
             target = target["coll"]
         table = table_in(session, rows, target) or create(session, rows, target)
-        return RowDocuments(rows, session.engine, document_table(session.engine, table))
+        return documents_to_change(session, rows, table)
 
     def _out(self, target_name: Any, documents: Iterable[Document]) -> None:
         kept = list(documents)                              # it may read the collection that it replaces

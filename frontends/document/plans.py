@@ -62,11 +62,11 @@ def run(session: Session, rows: RowTransaction, table: Table, pipeline: Pipeline
     """The documents after the plan's stages; None: the stages themselves have to run."""
     engine = session.engine
     least = LEAST_ROWS if engine.has_vector else LEAST_ROWS * LOADING_ROWS
-    if engine.figures.of(table).row_count < least:
+    if not rows.sees_all(table) or engine.figures.of(table).row_count < least:
         return None
     known = engine.fields.of(table, rows)
     kept = engine.shared(_Plans, KEPT_PLANS)
-    key = table.id, rows.catalog.version, known.version, repr(pipeline)
+    key = table.id, session.role, rows.catalog.version, known.version, repr(pipeline)
     cached = kept.get(key)
     if key not in kept or (cached is not None and any(
             engine.fields.of(other, rows).version != version for other, version in cached.versions)):
@@ -94,6 +94,8 @@ def compile_plan(session: Session, rows: RowTransaction, table: Table, known: Kn
         other = table_in(session, rows, name)
         if other is None:
             return None
+        if not rows.sees_all(other):                         # the stages read it through its policies
+            raise NotPlanned
         fields = session.engine.fields.of(other, rows)
         versions.append((other, fields.version))
         return other, fields

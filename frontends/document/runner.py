@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from phantomdb.core._ext.rows.document_rows import STALE
 from phantomdb.core.query.errors import TransactionAborted
 from phantomdb.core.roles import Role
-from phantomdb.frontends.document.documents import Documents, PlainDocuments, RowDocuments, documents_of
+from phantomdb.frontends.document.documents import Documents, PlainDocuments
 from phantomdb.frontends.document.fast_collection import FastCollection
 from phantomdb.frontends.document.limits import check_of
 from phantomdb.frontends.document.names import create, find, table_in
-from phantomdb.frontends.document.tables import document_table
+from phantomdb.frontends.document.opening import documents_of, documents_to_change
 from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:
@@ -99,7 +99,7 @@ class CollectionRunner:
         if core.rows is not None:
             if core.is_failed:
                 raise TransactionAborted
-            yield core.rows
+            yield core.guard(core.rows)
             return
         snapshot = core.probe()
         try:
@@ -138,7 +138,7 @@ class CollectionRunner:
                 table = create(core, rows, self.name, least=Role.WRITER)
             else:
                 self._learn(core, rows.catalog, table)
-            documents = RowDocuments(rows, core.engine, document_table(core.engine, table))
+            documents = documents_to_change(core, rows, table)
             result = work(documents)
             documents.finish()
             core.engine.figures.note(table.id, documents.changed_count)

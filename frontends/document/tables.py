@@ -32,7 +32,7 @@ from phantomdb.core.tables.collections import is_exact_in_keys
 from phantomdb.core.tables.documents import tree_in
 from phantomdb.core.tables.index_layout import ByteRange, OrderedKeys, Row
 from phantomdb.core.tables.layout import TableLayout
-from phantomdb.core.tables.rows import DEFAULT
+from phantomdb.core.tables.rows import DEFAULT, HIDDEN
 from phantomdb.core.values import ANY, JSON, JSON_NULL, Kind, Type, Value
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.conjuncts import Conjunct
@@ -165,6 +165,7 @@ class CollectionTable(DocumentTable):
 
     def encoded(self, row_key: bytes, row: Row) -> bytes:
         identity, fields = row
+        fields = {} if fields is HIDDEN else fields          # type: ignore[comparison-overlap]
         assert isinstance(fields, dict)
         return _document.encode({ID: None if identity is JSON_NULL else identity, **fields})
 
@@ -230,10 +231,12 @@ class SqlTable(DocumentTable):
 
     def encoded(self, row_key: bytes, row: Row) -> bytes:
         fields: dict[str, Any] = {}
-        if not self.has_own_id:
+        cells: Sequence[object] = row
+        if not self.has_own_id and all(cells[position] is not HIDDEN for position in self._key_positions):
             fields[ID] = self._identity(row_key, row)
-        for name, value in zip(self.names, row, strict=True):
-            fields[name] = _dated(value)
+        for name, value in zip(self.names, cells, strict=True):
+            if value is not HIDDEN:
+                fields[name] = _dated(value)
         return _document.encode(fields)
 
     def _identity(self, row_key: bytes, row: Row) -> Any:
@@ -247,10 +250,11 @@ class SqlTable(DocumentTable):
         return dict(document)
 
     def with_key_of(self, old: Document, new: Document) -> Document:
-        return {**{name: old[name] for name in (self.names[position] for position in self._key_positions)}, **new}
+        names = [self.names[position] for position in self._key_positions]
+        return {**{name: old[name] for name in names if name in old}, **new}
 
     def identity(self, document: Document, row: Row) -> Any:
-        return values.decode(self.encoded(b"", row))[ID]
+        return values.decode(self.encoded(b"", row)).get(ID)
 
     def row(self, document: Document, old: Row | None) -> Sequence[Any]:
         stored: Any = _document.decode(values.encode(document))
@@ -266,8 +270,9 @@ class SqlTable(DocumentTable):
         row: list[Any] = []
         for position, column in enumerate(self.table.columns):
             value = stored.get(column.name, MISSING)
-            if old is not None and value is not MISSING and values.encode(document[column.name]) == values.encode(
-                    before[column.name]):
+            is_hidden = column.name not in before            # from the session's role
+            if old is not None and (value is MISSING if is_hidden else value is not MISSING and (
+                    values.encode(document[column.name]) == values.encode(before[column.name]))):
                 row.append(DEFAULT if column.generated is not None else old[position])
             elif column.generated is not None or (value is MISSING and old is None):
                 row.append(DEFAULT)

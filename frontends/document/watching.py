@@ -21,7 +21,6 @@ from bson import Timestamp
 from phantomdb.core.catalog.objects import Database, Schema, Table
 from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
 from phantomdb.core.errors import SnapshotTooOld
-from phantomdb.core.tables.live import ChangeStream as RowStream
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, InvalidResumeToken
 from phantomdb.frontends.document.stages import Context, Pipeline, compile_pipeline
@@ -71,8 +70,7 @@ class ChangeStream:
         elif start is not None:
             since = _commit_timestamp(start) - 1
         self._table = table
-        self._rows = RowStream(self._engine.live, None if table is None else {table}, since,
-                               has_definitions=name is not None)
+        self._rows = session.changes(None if table is None else {table}, since, has_definitions=name is not None)
         # Otherwise the changes of the commit may have another order than when their positions were counted.
         self._positions_hold = since is not None and self._engine.store.log_complete_from_ts <= since
         self._token: Mapping[str, Any] = token or _token(self._rows._token, _WHOLE)

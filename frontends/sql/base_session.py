@@ -9,7 +9,6 @@ import time
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.values.field_path import FieldMismatch
@@ -191,7 +190,7 @@ class BaseSqlSession(ABC):
     def has_known_fields(self, bound: BoundStatement) -> bool:
         """Whether the collections of a plan still have the fields that it was bound with."""
         session = self.session
-        return all(session.engine.fields.of(session.catalog.table(table), session.rows).version == version
+        return all(session.known_fields(session.catalog.table(table)).version == version
                    for table, version in bound.fields.items())
 
     def binder(self, statement: parse.Statement, types: Sequence[Type],
@@ -199,16 +198,19 @@ class BaseSqlSession(ABC):
         """The binder of a statement whose plan will be kept. `types`: of its parameters."""
         session, builder = self.session, Builder(types)
         builder.mismatches, builder.is_kept = dict(mismatches or {}), True
-        fields = CollectionFields(partial(session.engine.fields.of, rows=session.rows))
+        fields = CollectionFields(session.known_fields)
         queries = QueryBinder(builder, Names(catalog or session.catalog, session.name, session.search_path, fields),
                               statement.as_of, may_have_steps=True)
+        queries.names.rights = session.limits(queries.names.catalog)
+        queries.names.keeps_views = queries.names.rights is not None
         queries.asks_system_columns = statement.asks_system_columns
         return queries
 
     def binding(self, names: Names) -> context.use:
         """The context while a statement is bound: for constants that are moments without a zone, or relations."""
         return context.use(context.StatementContext(timezone=self.session.scope[1], database=names.database.name,
-                                                    search_path=names.search_path, catalog=names.catalog))
+                                                    search_path=names.search_path, catalog=names.catalog,
+                                                    role=self.session.role))
 
     def planned(self, queries: BaseQueryBinder, tree: plan.Query | plan.Change, tag: str,
                 keys: tuple[int | str, ...] = (), *, is_typed: bool = False) -> BoundStatement:

@@ -51,6 +51,8 @@ class ChangeBinder:
             change = methods[kind](body)
         finally:
             del self.queries.common[depth:]
+        if self._view is not None and self.queries.names.keeps_views and not isinstance(change, plan.Merge):
+            change = replace(change, view=self._view.view.id)
         if tables:
             change = replace(change, source=plan.With(tuple(tables), change.source))
         return change
@@ -287,7 +289,7 @@ class ChangeBinder:
         assert isinstance(item.plan, plan.Scan)
         key = self.builder.column(BYTES, "row key")
         item.plan = scan = plan.Scan(table.id, (*item.plan.columns, plan.ScanColumn(key, plan.ROW_KEY)))
-        if self._view is not None:
+        if self._view is not None and not self.queries.names.keeps_views:
             item.plan = self._view.restricted(item.plan, scan)
         if not body["relation"].get("inh") and table.partitioning is not None and (
                 self._view is None or (self._view.view.partition and self._view.view.partition.partitioning)):

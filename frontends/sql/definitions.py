@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping
 from functools import partial
+from importlib import import_module
 from itertools import filterfalse, islice
 
 from phantomdb.core._ext.dataclass import replace
@@ -34,6 +35,7 @@ from phantomdb.core.query.errors import (
     DependentObjects, FeatureNotSupported, SyntaxFailure, UndefinedParameter, UndefinedSchema, WrongObjectType,
 )
 from phantomdb.core.query.result import Result
+from phantomdb.core.roles import Role
 from phantomdb.core.tables.row_triggers import fire_for_truncate
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import BIGINT
@@ -72,6 +74,14 @@ _RELATIONS: dict[str, type[Table] | type[View] | type[Sequence]] = {
     "OBJECT_TABLE": Table, "OBJECT_VIEW": View, "OBJECT_SEQUENCE": Sequence, "OBJECT_MATVIEW": Table}
 # The values of options of CREATE DATABASE that say what holds anyway.
 _AS_ALL_DATABASES = {"encoding": ("utf8", "utf-8", "unicode"), "template": ("template0", "template1")}
+_ACCESS = {
+    "CreateRoleStmt": "roles.bind_create_role", "AlterRoleStmt": "roles.bind_alter_role",
+    "AlterRoleSetStmt": "roles.bind_role_setting", "DropRoleStmt": "roles.bind_drop_role",
+    "RenameStmt OBJECT_ROLE": "roles.bind_rename_role", "GrantRoleStmt": "roles.bind_grant_role",
+    "DropOwnedStmt": "roles.bind_drop_owned", "ReassignOwnedStmt": "roles.bind_reassign_owned",
+    "GrantStmt": "grants.bind_grant", "AlterDefaultPrivilegesStmt": "grants.bind_default_privileges",
+    "CreatePolicyStmt": "policies.bind_create_policy", "AlterPolicyStmt": "policies.bind_alter_policy",
+    "RenameStmt OBJECT_POLICY": "policies.bind_rename_policy", "DropStmt OBJECT_POLICY": "policies.bind_drop_policy"}
 # Words between CREATE and what is created.
 _BETWEEN = {"OR", "REPLACE", "GLOBAL", "LOCAL", "TEMP", "TEMPORARY", "UNLOGGED", "UNIQUE", "RECURSIVE"}
 
@@ -83,6 +93,8 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters,
     types, passed_names = passed_types(parameters) if statement.parameters else ((), ())
 
     def work(rows: RowTransaction) -> Result:
+        if isinstance(sql.session.role, str) and statement.kind != "TruncateStmt":
+            sql.session.require(Role.WRITER, "change definitions")
         fields = CollectionFields(partial(sql.session.engine.fields.of, rows=rows), statement.kind == "ViewStmt")
         builder = Builder(() if variables else parameter_types(statement.parameters, types, passed_names))
         builder.mismatches = mismatches
@@ -112,6 +124,7 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters,
                     for table in step.tables:
                         fire_for_truncate(rows.catalog.table(table), rows.routines, is_after=step.is_after)
                 case Restart():
+                    sql.session.require(Role.WRITER, "restart sequences")
                     sequence = rows.catalog.sequence(step.sequence)
                     rows.sequences.set(sequence, sequence.start if step.value is None else step.value, False)
         sql.notices += definition.notices
@@ -145,9 +158,9 @@ class DefinitionBinder:
         kind = statement.kind
         word = next(filterfalse(_BETWEEN.__contains__, map(str.upper, islice(statement.words(), 1, None))), "")
         tag = f"{statement.word} {'COLLECTION' if statement.is_collection else word}"
-        if kind not in _BINDERS:
-            why = ": users of a server have keys, each with a role" if "Role" in kind else ""
-            raise FeatureNotSupported(f"{tag} is not supported{why}")
+        bind = _of_access(node.get("removeType") or node.get("renameType"), kind) or _BINDERS.get(kind)
+        if bind is None:
+            raise FeatureNotSupported(f"{tag} is not supported")
         if statement.parameters and kind not in ("CreateTableAsStmt", "SelectStmt"):
             raise UndefinedParameter("a definition takes no parameters; write the value into the text")
         work = Work(self.queries, statement, tag)
@@ -155,8 +168,14 @@ class DefinitionBinder:
             if len(name := text.strip('"').encode()) > MAX_NAME_BYTES:
                 work.notice(f'identifier "{name.decode()}" will be truncated to '
                             f'"{name[:MAX_NAME_BYTES].decode(errors="ignore")}"')
-        partitions.bind_for_partition(work, _BINDERS[kind])
+        partitions.bind_for_partition(work, bind)
         return work.definition
+
+
+def _of_access(what: str | None, kind: str) -> Callable[[Work, Node], None] | None:
+    """The binder of a statement about roles, grants or policies. `what`: the kind of object of DROP or RENAME."""
+    module, _, name = _ACCESS.get(kind if what is None else f"{kind} {what}", "").partition(".")
+    return getattr(import_module(f"phantomdb.frontends.sql.access.{module}"), name) if module else None
 
 
 # -------------------------------------------------------------------- schemas, databases, sequences
@@ -212,7 +231,7 @@ def _create_sequence(work: Work, node: Node) -> None:
 
 def _alter_owner(work: Work, node: Node) -> None:
     """OWNER TO of a schema, type, function or domain; for relations it is an action of ALTER TABLE. It has no effect,
-    since only sessions have roles."""
+    since the admin owns all objects."""
     if node["objectType"] == "OBJECT_SCHEMA":
         work.names.schema(text_of(node["object"]))
     elif node["objectType"] == "OBJECT_TYPE":

@@ -16,6 +16,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.names import constraint_names
 from phantomdb.core.catalog.objects import Sequence, StoredExpression, Table, View
+from phantomdb.core.catalog.policies import with_conditions
 from phantomdb.core.catalog.spreading import set_spread
 from phantomdb.core.catalog.work import Change, ValidateCheck, ValidateForeignKey
 from phantomdb.core.query.errors import FeatureNotSupported, UndefinedObject, UndefinedTable, WrongObjectType
@@ -33,6 +34,7 @@ from phantomdb.frontends.sql.definitions_spreading import spread_action
 from phantomdb.frontends.sql.definitions_steps import ChangeCatalog, Restart, Work
 from phantomdb.frontends.sql.definitions_tables import read_validator
 from phantomdb.frontends.sql.definitions_types import change_type
+from phantomdb.frontends.sql.definitions_views import alter_view_options
 from phantomdb.frontends.sql.names import Relation
 from phantomdb.frontends.sql.parse import Node, names_of
 from phantomdb.frontends.sql.partitions.statements import bind_partition_command
@@ -61,6 +63,9 @@ def bind_alter_table(work: Work, node: Node) -> None:
         return
     relation = find(work, name, if_exists)
     if relation is None or not commands:
+        return
+    if isinstance(relation, View) and all(command["subtype"].endswith("etRelOptions") for command in commands):
+        alter_view_options(work, relation, commands)
         return
     if node["objtype"] != "OBJECT_TABLE":
         raise _unsupported(commands[0], node["objtype"])
@@ -240,7 +245,20 @@ def _enable_triggers(work: Work, table: int, command: Node) -> list[_Ranked]:
                              is_enabled=command["subtype"].startswith("AT_Enable")))]
 
 
-# How PostgreSQL stores a table, and who owns it: only sessions have roles here.
+def _row_security(_work: Work, table: int, command: Node) -> list[_Ranked]:
+    """ENABLE, DISABLE, FORCE and NO FORCE ROW LEVEL SECURITY."""
+    def apply(catalog: Catalog) -> Change:
+        of, action = catalog.table(table), command["subtype"]
+        if of.materialized is not None:
+            raise WrongObjectType(f'"{of.name}" is a materialized view, which has no row security', table=of.name)
+        return Change(catalog.with_object(
+            replace(of, forces_row_security=action == "AT_ForceRowSecurity") if "Force" in action else
+            replace(of, has_row_security=action == "AT_EnableRowSecurity")))
+
+    return [(_OTHER, apply)]
+
+
+# How PostgreSQL stores a table, and who owns it: the admin owns all.
 _WITHOUT_EFFECT = {
     "AT_ChangeOwner", "AT_ClusterOn", "AT_DropCluster", "AT_ReplicaIdentity", "AT_ResetOptions", "AT_SetAccessMethod",
     "AT_SetCompression", "AT_SetLogged", "AT_SetOptions", "AT_SetStatistics", "AT_SetStorage", "AT_SetTableSpace",
@@ -261,6 +279,8 @@ _ACTIONS: Mapping[str, Callable[[Work, int, Node], list[_Ranked]]] = {
     **dict.fromkeys(("AT_EnableTrig", "AT_EnableAlwaysTrig", "AT_EnableTrigAll", "AT_EnableTrigUser", "AT_DisableTrig",
                      "AT_DisableTrigAll", "AT_DisableTrigUser"), _enable_triggers),
     "AT_AlterConstraint": _alter_constraint,
+    **dict.fromkeys(("AT_EnableRowSecurity", "AT_DisableRowSecurity", "AT_ForceRowSecurity", "AT_NoForceRowSecurity"),
+                    _row_security),
     "AT_ValidateConstraint": _validate, "AT_SetRelOptions": _options, "AT_ResetRelOptions": _options}
 
 
@@ -321,6 +341,7 @@ def _rename_column(catalog: Catalog, table: int, old: str, new: str) -> Catalog:
 
     return catalog.with_object(replace(
         of, columns=tuple(replace(item, generated=item.generated and renamed(item.generated)) for item in of.columns),
+        policies=tuple(with_conditions(policy, renamed) for policy in of.policies),
         checks=tuple(replace(check, condition=renamed(check.condition)) for check in of.checks),
         indexes=tuple(replace(index, predicate=index.predicate and renamed(index.predicate), columns=tuple(
             replace(part, expression=part.expression and renamed(part.expression)) for part in index.columns))

@@ -170,6 +170,16 @@ class Written:
         return cls(node, _text(statement, first, last) if is_bare else _text(statement, first + 1, last - 1))
 
     @classmethod
+    def in_parentheses_after(cls, statement: Statement, node: Node, word: str) -> Written:
+        """The expression of USING (...) or WITH CHECK (...); the word stands outside of all parentheses."""
+        depth, tokens = 0, statement.tokens
+        for index, (text, _, _) in enumerate(tokens):
+            depth += _BRACKETS.get(text, 0)
+            if not depth and text.upper() == word and tokens[index + 1][0] == "(":
+                break
+        return cls(node, _text(statement, index + 2, _end(statement, index + 1, is_enclosed=True) - 1))
+
+    @classmethod
     def stored(cls, expression: StoredExpression) -> Written:
         """An expression of the catalog, parsed so that it can be bound again."""
         value = Statement(f"SELECT ({expression.text})").node["SelectStmt"]["targetList"][0]["ResTarget"]["val"]

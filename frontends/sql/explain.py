@@ -20,6 +20,8 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query import context, plan
 from phantomdb.core.query.errors import FeatureNotSupported, InvalidParameterValue
 from phantomdb.core.query.query_executor import Profile
@@ -54,6 +56,8 @@ def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Param
 def _explained(sql: BaseSqlSession, bound: BoundStatement, parameters: Any, options: dict[str, str], started: float
                ) -> Result:
     planning_ms = (time.perf_counter() - started) * 1000
+    with sql.session.failing():
+        bound, parameters = _as_it_runs(sql, bound, parameters)
     profiles: list[Profile] = []
     measured: dict[str, Any] = {}
     if "analyze" in options:
@@ -67,6 +71,17 @@ def _explained(sql: BaseSqlSession, bound: BoundStatement, parameters: Any, opti
         return result_of(["QUERY PLAN"], [JSON], [([{"Plan": _as_json(root), **figures}],)], "EXPLAIN")
     lines = [*_lines(root, 0), *(f"{name}: {_figure(name, value)}" for name, value in figures.items())]
     return result_of(["QUERY PLAN"], [TEXT], [(line,) for line in lines], "EXPLAIN")
+
+
+def _as_it_runs(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> tuple[BoundStatement, Any]:
+    """The statement with the views in it, for a role that rules concern. InsufficientPrivilege: they hide something."""
+    session, catalog = sql.session, sql.session.catalog
+    guarded, rights = session.guarded(bound.statement, catalog), session.limits(catalog)
+    if guarded is None or rights is None:
+        return bound, parameters
+    rights.require_figures("EXPLAIN", [item for item in map(catalog.get, guarded.used) if isinstance(item, Table)])
+    values = guarded.parameters(session, parameter_values(bound.keys, parameters))
+    return replace(bound, statement=guarded.statement, keys=tuple(range(len(values)))), values
 
 
 def _options(nodes: list[Node]) -> dict[str, str]:

@@ -7,13 +7,16 @@ from functools import partial
 from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.objects import Table, View
-from phantomdb.core.query import plan
+from phantomdb.core.query import context, plan
 from phantomdb.core.query.errors import (
-    DuplicateAlias, FeatureNotSupported, InvalidColumnReference, UndefinedColumn, UndefinedFunction, UndefinedTable,
+    DuplicateAlias, FeatureNotSupported, InsufficientPrivilege, InvalidColumnReference, UndefinedColumn,
+    UndefinedFunction, UndefinedTable,
 )
 from phantomdb.core.query.functions.registry import FunctionKind
 from phantomdb.core.query.planning.facts import ROUTINE, facts
 from phantomdb.core.query.planning.rewrite import outputs, renumbered, transform
+from phantomdb.core.roles import Role
+from phantomdb.core.values import BIGINT, BYTES, DOUBLE, Kind
 from phantomdb.core.values import BIGINT, BYTES, DOUBLE, OID, Kind
 from phantomdb.frontends.sql import clauses as c
 from phantomdb.frontends.sql import catalog_types, collections, record_sets
@@ -162,11 +165,17 @@ class FromBinder:
     def _table(self, body: Node) -> FromItem:
         """A relation by its name; with AS OF SYSTEM TIME, as defined at that moment."""
         queries, now = self.queries, self.queries.names
-        queries.names = queries.past.get(body.get("location", -1), now)
+        then = queries.names = queries.past.get(body.get("location", -1), now)
+        then.keeps_views = now.keeps_views
         try:
-            return self._relation(body)
+            item = self._relation(body)
         finally:
             queries.names = now
+        if then is not now and isinstance(item.plan, plan.Scan) and now.catalog.get(item.plan.table) is None:
+            table = then.catalog.table(item.plan.table)      # dropped since, so that only its last rules are left
+            if table.has_row_security and (role := context.current().role) is not Role.ADMIN:
+                raise InsufficientPrivilege(f'permission denied: the policies of "{table.name}" hid rows from {role}')
+        return item
 
     def _relation(self, body: Node) -> FromItem:
         name, schema, position = body["relname"], body.get("schemaname", ""), body.get("location")
@@ -188,7 +197,7 @@ class FromBinder:
             if isinstance(relation_or_view, View):
                 item = self._view(relation_or_view)
                 if moment is not None:
-                    item.plan, moment = _as_of(item.plan, moment), None
+                    item.plan, moment = read_as_of(item.plan, moment), None
             else:
                 item, moment = self.stored(relation_or_view, alias or name, moment), None
             self._of_partitions(item, relation_or_view, is_only=not body.get("inh"))
@@ -238,8 +247,13 @@ class FromBinder:
         return self.queries.names.catalog.schema_by_id(relation.schema).name if alias == relation.name else ""
 
     def _view(self, view: View) -> FromItem:
-        self.queries.calls_routines |= bool(facts(view.query.plan).traits & ROUTINE)
-        query = renumbered(view.query, self.builder.column, self.queries.new_table)
+        if self.queries.names.keeps_views:
+            columns = tuple(map(self.builder.column, view.column_types, view.column_names))
+            query = plan.Query(plan.ViewScan(view.id, tuple([
+                plan.ScanColumn(column, position) for position, column in enumerate(columns, 1)])), (), columns)
+        else:
+            self.queries.calls_routines |= bool(facts(view.query.plan).traits & ROUTINE)
+            query = renumbered(view.query, self.builder.column, self.queries.new_table)
         relation = Relation(view.name, list(zip(view.column_names, query.columns, strict=True)),
                             self._schema(view, view.name))
         return FromItem(query.plan, Scope([relation], self.outer))
@@ -373,7 +387,7 @@ def _may_look_left(node: Node) -> bool:
     return kind == "RangeFunction" or bool(kind == "RangeSubselect" and body.get("lateral"))
 
 
-def _as_of(tree: plan.Node, moment: plan.Expression) -> plan.Node:
+def read_as_of(tree: plan.Node, moment: plan.Expression) -> plan.Node:
     """A view as of a moment reads all its tables as of that moment."""
     return transform(tree, lambda part: replace(part, as_of=moment)
-                     if isinstance(part, plan.Scan) and part.as_of is None else part)
+                     if isinstance(part, plan.Scan | plan.ViewScan) and part.as_of is None else part)

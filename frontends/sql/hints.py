@@ -4,6 +4,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
+from phantomdb.core.query import context
+
 # For a text that cannot be parsed: a pattern in it, and what to write in PostgreSQL's SQL.
 _SYNTAX = (
     (r"\bIN\s*(\?|\$\d|%s|:\w)", "IN (?) for a list as a parameter, or = ANY (?)"),
@@ -50,6 +52,8 @@ def instead(text: str) -> str:
 
 def meant(name: str, known: Iterable[str]) -> str:
     """The hint for an unknown name: the known one that is most like it."""
+    if isinstance(context.current().role, str):              # it might name what the role may not read
+        return ""
     import difflib
     by_letters = {other.casefold(): other for other in sorted(set(known))}
     near = difflib.get_close_matches(name.casefold(), by_letters, 1, 0.75)

@@ -67,6 +67,6 @@ def _require_all_stored(node: plan.Node, stored: Iterable[Relation]) -> None:
         part = waiting.pop()
         if isinstance(part, plan.Join):
             waiting += [part.left, part.right]
-        elif any(isinstance(inner, plan.Scan) and inner.columns and inner.columns[0].column.id not in known
-                 for inner in walk(part)):
+        elif any(isinstance(inner, plan.Scan | plan.ViewScan) and inner.columns
+                 and inner.columns[0].column.id not in known for inner in walk(part)):
             raise FeatureNotSupported("FOR UPDATE of a view or a subquery; name the tables: FOR UPDATE OF")

@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain, Schema, Table, View
@@ -12,6 +12,9 @@ from phantomdb.core.values import Composite, Enumeration
 from phantomdb.frontends.sql import hints
 from phantomdb.frontends.sql.collections import CollectionFields
 from phantomdb.frontends.sql.parse import Node
+
+if TYPE_CHECKING:
+    from phantomdb.core.access.rights import Rights
 
 Relation = Table | View | SequenceObject
 
@@ -29,6 +32,8 @@ class Names:
             raise UndefinedSchema(f'database "{database}" does not exist')
         self.database = entry
         self.used: set[int] = set()
+        self.rights: Rights | None = None                    # of a role that rules may concern, outside of definitions
+        self.keeps_views = False                             # views become plan.ViewScan
 
     def schema(self, name: str, position: int | None = None) -> Schema:
         schema = self.catalog.schema(self.database.id, name)

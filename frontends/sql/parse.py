@@ -43,7 +43,7 @@ _SHORT_CHARACTERS = 4096
 _STACK_BYTES, _STACK_BYTES_PER_CHARACTER = 8 << 20, 256
 # The kinds of nodes that change rows, with their tags; the first words of definitions.
 CHANGES = {"InsertStmt": "INSERT", "UpdateStmt": "UPDATE", "DeleteStmt": "DELETE", "MergeStmt": "MERGE"}
-DEFINITIONS = {"CREATE", "ALTER", "DROP", "COMMENT", "TRUNCATE", "REFRESH", "REINDEX"}
+DEFINITIONS = {"CREATE", "ALTER", "DROP", "COMMENT", "TRUNCATE", "REFRESH", "REINDEX", "GRANT", "REVOKE", "REASSIGN"}
 
 
 def parsed(parser: Callable[[str], list[Node]], text: str) -> list[Node]:

@@ -125,12 +125,6 @@ def _level(text: str) -> str:
     return word if word == _UNCOMMITTED else SHOWN_LEVELS[LEVELS[word]]
 
 
-def _no_role(text: str) -> str:
-    if text.lower() != "none":
-        raise FeatureNotSupported("SET ROLE and SET SESSION AUTHORIZATION: log in as the other user")
-    return "none"
-
-
 def _encoding(text: str) -> str:
     from phantomdb.frontends.sql.encodings import encoding_name
     return encoding_name(text)
@@ -166,7 +160,16 @@ def split_names(text: str) -> list[str]:
     return names
 
 
-def _time_zone(session: Session, _value: str) -> None:
+def _role(session: Session, _value: str) -> None:
+    session.note_role()
+
+
+def _authorization(session: Session, _value: str) -> None:
+    session.settings.pop("role", None)
+    session.note_role()
+
+
+def _scope(session: Session, _value: str) -> None:
     session.note_scope()
 
 
@@ -246,18 +249,19 @@ SETTINGS: dict[str, Setting] = {
                                   "which executor runs queries; row refuses those that it cannot run",
                                   _executor),
     "password_encryption": _only("password_encryption", "scram-sha-256", "no effect: clients log in by keys"),
-    "role": Setting("none", _no_role, "there is one for each session"),
-    "row_security": _switch("row_security", "on", "no effect"),
+    "role": Setting("none", _anything, "the role whose rights apply; none: that of the user", _role),
+    "row_security": Setting("on", partial(_boolean, "row_security"),
+                            "off: a statement to which policies would apply is an error", _scope),
     "search_path": Setting("public", _anything, "schemas in which names are looked up", _search_path),
     "server_encoding": _fixed("UTF8", "encoding of stored text"),
     "server_version": _fixed(_server_version(), "version, as PostgreSQL's"),
     "server_version_num": _fixed("150000", "the same as a number"),
-    "session_authorization": Setting("phantomdb", _no_role, "user"),
+    "session_authorization": Setting("phantomdb", _anything, "the user", _authorization),
     "standard_conforming_strings": _only("standard_conforming_strings", "on", "backslashes are ordinary characters"),
     "statement_timeout": Setting("0", _time_shown, "time a query may take, in ms; 0 is no limit", _statement_timeout),
     "synchronize_seqscans": _switch("synchronize_seqscans", "on", "no effect: each scan begins at the first row"),
     "synchronous_commit": _switch("synchronous_commit", "on", "no effect: durability is an option of the database"),
-    "timezone": Setting("UTC", _zone, "zone of moments without one", _time_zone),
+    "timezone": Setting("UTC", _zone, "zone of moments without one", _scope),
     "transaction_deferrable": _switch("transaction_deferrable", "off", "no effect"),
     "transaction_isolation": Setting("serializable", _level, "isolation of the open transaction"),
     "transaction_read_only": _switch("transaction_read_only", "off", "whether the open transaction only reads"),
@@ -265,6 +269,9 @@ SETTINGS: dict[str, Setting] = {
     "work_mem": Setting("4MB", _anything, "no effect: query_memory_bytes is an option of the database"),
     "xmloption": _only("xmloption", "content", "there is no XML"),
 }
+
+
+_OF_THE_USER = ("session_authorization", "role")
 
 
 def value_of(session: Session, name: str) -> str:
@@ -279,7 +286,7 @@ def value_of(session: Session, name: str) -> str:
         return value_of(session, f"default_{name}") if not session.in_transaction else (
             "on" if session.is_read_only else "off")
     if name == "session_authorization":
-        return session.user
+        return session.session_user
     if name == "is_superuser":
         return "on" if session.role is Role.ADMIN else "off"
     if name in session.settings:
@@ -306,6 +313,9 @@ def set_value(session: Session, name: str, value: str | None, *, is_local: bool 
     configuration = session.configuration if isinstance(session.configuration, SessionConfiguration) else None
     if value is None and configuration is not None:
         value = configuration.defaults.get(name)
+    if name in _OF_THE_USER:
+        with session.failing():
+            session.require_role(value, name)
     shown = setting.default if value is None else setting.check(value)
     if name == "client_encoding" and shown != "UTF8" and not (configuration and configuration.converts_text):
         raise FeatureNotSupported(f'client_encoding "{value}": outside PostgreSQL\'s protocol it is always UTF8')
@@ -503,9 +513,10 @@ def _written_value(name: str, nodes: list[Node]) -> str:
     return ", ".join(map(quote_ident, texts) if name.lower() == "search_path" else texts)
 
 
-def reset_all(session: Session) -> None:
+def reset_all(session: Session, *, keeps_user: bool = True) -> None:
     for name in list(session.settings):
-        set_value(session, name, None)
+        if not keeps_user or name not in _OF_THE_USER:
+            set_value(session, name, None)
 
 
 def run_show(session: Session, node: Node) -> Result:

@@ -5,18 +5,15 @@
 """
 from __future__ import annotations
 
-from typing import TypeVar
-
 from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Column, Table, View
+from phantomdb.core.catalog.views import ShownRows, shown_rows, view_below
 from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported, UndefinedColumn, ViewNotUpdatable
+from phantomdb.core.query.errors import FeatureNotSupported, UndefinedColumn
 from phantomdb.core.query.planning.rewrite import transform
 from phantomdb.frontends.sql.from_clause import FromItem
 from phantomdb.frontends.sql.scope import NamedColumns
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,37 +60,19 @@ class UpdatableView:
         return node
 
     def _over(self, scan: plan.Scan, expressions: tuple[plan.Expression, ...]) -> tuple[plan.Expression, ...]:
-        columns = {item.source: item.column for item in scan.columns}
-        same = {item.column.id: columns[item.source] for item in self.scan.columns if item.source in columns}
-        return transform(expressions, lambda part: same.get(part.id, part) if isinstance(part, plan.Column) else part)
-
-
-def _below(node: plan.Project, expressions: T) -> T:
-    """Turns expressions over the outputs of `node` into ones over its inputs."""
-    by_column = {item.column.id: item.expression for item in node.items}
-    return transform(expressions, lambda part: by_column.get(part.id, part) if isinstance(part, plan.Column) else part)
+        return ShownRows(self.scan, self.columns, self.conditions).over(scan, expressions)
 
 
 def updatable(catalog: Catalog, view: View, position: int | None = None) -> UpdatableView:
     """ViewNotUpdatable: it does not show the rows of one table."""
-    node, columns = view.query.plan, tuple[plan.Expression, ...](view.query.columns)
-    conditions: tuple[plan.Expression, ...] = ()
-    while not isinstance(node, plan.Scan):
-        if isinstance(node, plan.Project):
-            columns, conditions = _below(node, (columns, conditions))
-        elif isinstance(node, plan.Filter):
-            conditions = (*conditions, node.condition)
-        elif not isinstance(node, plan.Sort):
-            raise ViewNotUpdatable(f'cannot change view "{view.name}": it does not show the rows of one table',
-                                   position=position, table=view.name)
-        node = node.input
-    return UpdatableView(view, catalog.table(node.table), node, columns, conditions, catalog)
+    shown = shown_rows(view, position)
+    return UpdatableView(view, catalog.table(shown.scan.table), *shown, catalog)
 
 
 def _checks(catalog: Catalog, view: View, is_asked: bool) -> tuple[plan.ViewCheck, ...]:
     """The checks of the view below come first. `is_asked`: a view above says CASCADED."""
     is_cascaded = is_asked or view.check_option == "cascaded"
-    below = next((item for number in view.depends_on if isinstance(item := catalog.get(number), View)), None)
+    below = view_below(catalog, view)
     checks = () if below is None else _checks(catalog, below, is_cascaded)
     if not is_cascaded and not view.check_option:
         return checks

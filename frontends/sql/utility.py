@@ -27,9 +27,6 @@ if TYPE_CHECKING:
 
 # LOCK TABLE: the modes up to ROW EXCLUSIVE, which other transactions may have at the same time; they lock nothing here.
 _WEAK_MODES = 3
-# Statements about privileges.
-_RIGHTS = {"GrantStmt", "GrantRoleStmt", "AlterDefaultPrivilegesStmt", "ReassignOwnedStmt", "DropOwnedStmt"}
-_OF_KEYS = ": on a server, the key of a client says whether it may read, write or define"
 # Statements that a failed transaction still accepts.
 _ENDINGS = {"TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK", "TRANS_STMT_ROLLBACK_TO"}
 _OF_SAVEPOINTS = {"TRANS_STMT_SAVEPOINT", "TRANS_STMT_RELEASE", "TRANS_STMT_ROLLBACK_TO"}
@@ -44,8 +41,7 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Re
     kind, node = part(statement.node)
     handler = _HANDLERS.get(kind)
     if handler is None:
-        why = _OF_KEYS if kind in _RIGHTS else ""
-        raise FeatureNotSupported(f"{statement.word} is not supported{why}", position=0)
+        raise FeatureNotSupported(f"{statement.word} is not supported", position=0)
     if sql.session.is_failed and node.get("kind") not in _ENDINGS:
         raise TransactionAborted
     return handler(sql, statement, node, parameters)
@@ -160,7 +156,7 @@ def _discard(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters
     what = node["target"].removeprefix("DISCARD_")
     if what == "ALL":
         _require_alone(sql, "DISCARD ALL")
-        settings.reset_all(sql.session)
+        settings.reset_all(sql.session, keeps_user=False)
         sql.prepared.clear()
         sql.session.cursors.clear()
         sql.session.channels = frozenset()

@@ -293,16 +293,17 @@ KeyName = Annotated[str, typer.Argument(metavar="NAME", help="The program or per
 @keys.command("add")
 def add_key(
     directory: Directory, name: KeyName,
-    role: Annotated[str, typer.Option(help="reader, writer (rows) or admin (definitions, files too).")] = "reader",
+    role: Annotated[str, typer.Option(
+        help="reader, writer (rows), admin (definitions, files too), or a role of CREATE ROLE.")] = "reader",
 ) -> None:
     """Create a key and print it, once. A running server accepts it at once."""
-    from phantomdb.core.errors import InvalidArgument
-    from phantomdb.core.roles import Role
+    from phantomdb.core.roles import role_named
     from phantomdb.server.keys import add
 
-    if role.upper() not in Role.__members__:
-        raise InvalidArgument(f"the roles are {', '.join(map(str, Role))}")
-    typer.echo(add(directory, name, Role[role.upper()]))
+    typer.echo(add(directory, name, chosen := role_named(role)))
+    if isinstance(chosen, str):                              # a running server has the catalog, so it is not asked
+        typer.echo(f'note: "{role}" is none of reader, writer and admin; the key may do what is granted to the role of '
+                   "that name, and nothing while there is none", err=True)
 
 
 @keys.command("list")

@@ -14,15 +14,19 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
+from contextlib import suppress
+from functools import partial
 from typing import IO, TYPE_CHECKING, Any, TextIO, TypeVar
 
 import phantomdb
+from phantomdb.cli import script_rights
 from phantomdb.cli.copying import Collected, standard_copy
 from phantomdb.cli.drawing import Rows, drawer, shown
 from phantomdb.cli.failures import described
 from phantomdb.cli.statements import StatementScanner
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.query.errors import FeatureNotSupported, UndefinedFunction
+from phantomdb.core.query.functions.quoting import quote_ident
 
 if TYPE_CHECKING:
     from phantomdb.cli.catalog import Names
@@ -32,8 +36,6 @@ T = TypeVar("T")
 INTERRUPT_INTERVAL_S = 0.1               # between checks for Ctrl-C
 # These statements may change which names exist.
 _DEFINING = ("CREATE", "ALTER", "DROP", "SET", "ROLLBACK", "IMPORT")
-_RIGHTS = re.compile(r"\s*(?:--[^\n]*\n\s*)*(GRANT|REVOKE|ALTER\s+DEFAULT\s+PRIVILEGES|"
-                     r"(?:RE)?SET\s+SESSION\s+AUTHORIZATION)\b", re.IGNORECASE)
 _ENCODING = re.compile(r"\s*(?:--[^\n]*\n\s*)*SET client_encoding = '\w+';")
 # Server-side programs, which a PostgreSQL dump defines before the rows.
 _PROGRAMS = re.compile(r"\s*(?:--[^\n]*\n\s*)*((?:CREATE|ALTER)\s+(?:OR\s+REPLACE\s+)?(?:CONSTRAINT\s+|EVENT\s+)?"
@@ -101,9 +103,12 @@ class ShellState:
         """Runs a statement and shows its result. `data` is what COPY FROM STDIN reads. A PhantomError is shown and then
         raised."""
         self.last = text
-        if self.is_script and (rights := _RIGHTS.match(text)):           # PostgreSQL's dumps always have them
-            self.complain(f"NOTICE:  {rights[1].upper()} has no effect here: permissions come from the roles of keys")
+        if self.is_script and (owner := script_rights.OWNER.match(text)):
+            self.complain(f"NOTICE:  {owner[1].upper()} has no effect in a script: the admin owns all objects; SET "
+                          "ROLE takes the rights of a role")
             return
+        if self.is_script and script_rights.RIGHTS.match(text):
+            text = self._with_roles(text)
         if self.is_script and _ENCODING.match(text):         # the script has been decoded already
             return
         copy = standard_copy(text)
@@ -116,7 +121,9 @@ class ShellState:
             tag, result, count, notices = self.run(lambda: self._executed(copy.text if copy else text, files))
         except PhantomError as error:
             if self.is_script and not self.sql.session.is_failed and (
-                    isinstance(error, FeatureNotSupported | UndefinedFunction)) and (match := _PROGRAMS.match(text)):
+                    isinstance(error, FeatureNotSupported | UndefinedFunction) or 'role "pg_' in str(error)) and (
+                    match := _PROGRAMS.match(text) or script_rights.RIGHTS.match(text)) and (
+                    script_rights.may_be_skipped(text)):
                 self.complain(f"WARNING:  {' '.join(match[1].upper().split())} is skipped: {error}")
                 return
             names = self.names() if isinstance(error, UndefinedFunction) else None
@@ -135,6 +142,19 @@ class ShellState:
             self.write(f"Time: {elapsed_ms:,.3f} ms")
         if self._names is not None and text.lstrip()[:8].upper().startswith(_DEFINING):
             self._names = None
+
+    def _with_roles(self, text: str) -> str:
+        """Creates the roles that a grant or policy of a script names; returns the statement as it can run here."""
+        with suppress(PhantomError):                         # the statement itself reports what is wrong
+            for name in script_rights.grantees_of(text):
+                if not self.query("SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = ?", [name]).rows and (
+                        not name.startswith("pg_")):
+                    self.run(partial(self.sql.execute, f"CREATE ROLE {quote_ident(name)}"))
+                    self.complain(f'NOTICE:  role "{name}" is created; nobody has it until a key or a token names it')
+        text, count = script_rights.GRANT_OPTION.subn("", text)
+        if count:
+            self.complain("NOTICE:  WITH GRANT OPTION is left out: only the admin grants")
+        return text
 
     def _executed(self, text: str, parameters: Sequence[Any]) -> tuple[str, Rows | None, int, list[str]]:
         result = self.sql.execute(text, parameters)

@@ -16,7 +16,6 @@ from phantomdb.core.storage.transactions import Isolation
 INSTEAD = {
     "options": "the options are set by the server's arguments; stats() has its figures",
     "queries": "sql(), graphql() and collection() ask the server's engine",
-    "session": "each thread and task gets one automatically; phantomdb.dbapi.connect() opens more",
     "frontend": "sql(), graphql() and documents are available; other frontends are in the server's process",
     "ingest": "load() adds rows, and kv.write() keys"}
 

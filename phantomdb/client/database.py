@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self, TypeVar
@@ -24,6 +24,7 @@ from phantomdb.client.transactions import Transaction
 from phantomdb.client.turns import RUN_TIMEOUT_S, Attempts
 from phantomdb.client.upkeep import EmbeddedOnly, value_of
 from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.roles import AnyRole
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Target
@@ -122,6 +123,11 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         """Commit timestamp of the newest visible commit."""
         timestamp: int = self._source.run(value_of, "timestamp")
         return timestamp
+
+    def session(self, *, role: AnyRole | None = None, claims: Mapping[str, Any] | str | None = None) -> RemoteDatabase:
+        """The same database with the rights of `role` and these claims, like Database.session(); close it. The key must
+        be the admin's, or that of a member of the role."""
+        return RemoteDatabase(self._pool.target.acting(role, claims))
 
     def transaction(self, *, isolation: Isolation = "serializable") -> RemoteTransaction:
         """A new transaction; strictly serializable unless isolation="snapshot"."""

@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 from phantomdb.client.servers import FolderServer
 from phantomdb.core.errors import PhantomError
 from phantomdb.protocol import link
+from phantomdb.core.query.errors import FeatureNotSupported
 from phantomdb.protocol.answers import VERSION, Done, Failure, Welcome
 from phantomdb.protocol.drivers import Driver
 from phantomdb.protocol.errors import ConnectionLost, NotLeader, error_of
@@ -134,12 +135,14 @@ class Dialer:
         await transport.open(patience)
         try:
             transport.send([0, "hello", {"version": VERSION, "key": self.target.key, "database": self.target.database,
-                                         "unreachable": self._unreachable(), **greeting}])
+                                         "unreachable": self._unreachable(), **self.target.identity, **greeting}])
             answer = await transport.answer(0, patience)
             self.health[server.address].failed_s = float("-inf")
             if answer[1] == Failure.status:
                 raise error_of(Failure.of(answer).error)
             welcome = Welcome.of(Done.of(answer).value)
+            if self.target.identity and not welcome.has_roles:
+                raise FeatureNotSupported("this server is too old for sessions with a role or claims")
             if self.is_cluster and not welcome.nodes:        # it has lost its disk, and come back as an empty database
                 raise transport.lost("it is no longer a node of the cluster")
         except BaseException:

@@ -72,6 +72,7 @@ class Welcome(Struct):
     leader: str | None = None            # the leader's; None from a node of an older version
     down: Sequence[str] = ()             # the nodes that do not answer this one
     message_bytes_max: int = MESSAGE_BYTES_MAX
+    has_roles: bool = False              # it has taken the greeting's role and claims
 
     @classmethod
     def of(cls, value: dict[str, Any]) -> Self:

@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import re
 import threading
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any, Literal
 from urllib.parse import SplitResult, parse_qsl, unquote, urlsplit
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from phantomdb.core._ext.dataclass import dataclass, field, replace
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.roles import AnyRole, claims_text, role_named
 from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.protocol.link import Link
 from phantomdb.protocol.sockets import Address, shown
@@ -108,6 +109,14 @@ class Target:
     database: str = "main"
     is_folder: bool = False
     options: dict[str, Any] = field(default_factory=dict)
+    identity: dict[str, str] = field(default_factory=dict)   # the role and claims of its sessions, for `hello`
+
+    def acting(self, role: AnyRole | None, claims: Mapping[str, Any] | str | None) -> Target:
+        """The same database for sessions with that role and those claims; None: as they are."""
+        identity = {"role": None if role is None else str(role_named(role)),
+                    "claims": None if claims is None else claims_text(claims)}
+        return replace(self, identity=self.identity | {name: text for name, text in identity.items()
+                                                       if text is not None})
 
 
 def split_url(text: str) -> SplitResult:

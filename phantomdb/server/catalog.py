@@ -85,9 +85,11 @@ def described(session: Session) -> CatalogAnswer:
 
 def _database(session: Session, catalog: Catalog, database: Database) -> CatalogDatabase:
     relations: list[Relation] = []
+    rights = session.limits(catalog)
     for schema in catalog.schemas(database.id):
         relations += [_view(schema, item) if isinstance(item, View) else _table(session, catalog, schema, item)
-                  for item in catalog.relations(schema.id) if isinstance(item, Table | View)]
+                  for item in catalog.relations(schema.id) if isinstance(item, Table | View)
+                  and (rights is None or (rights.may_use(item) and rights.may_any("select", item)))]
     return CatalogDatabase(database.name, relations)
 
 
@@ -102,7 +104,7 @@ def _table(session: Session, catalog: Catalog, schema: Schema, table: Table) -> 
         return [of.column_by_id(number).name for number in numbers]
 
     columns = [CatalogColumn(field.name, str(field.type), not field.is_required)
-               for field in session.engine.fields.of(table)] if table.is_flexible else [CatalogColumn(
+               for field in session.known_fields(table)] if table.is_flexible else [CatalogColumn(
         column.name, str(column.type), column.is_nullable, default_of(catalog, column),
         None if column.generated is None else column.generated.text, bool(column.identity), column.comment)
         for column in table.columns]
@@ -117,7 +119,8 @@ def _table(session: Session, catalog: Catalog, schema: Schema, table: Table) -> 
     return Relation(
         "collection" if table.is_flexible else "table", schema.name, table.name, columns,
         [] if table.has_hidden_key else names(table, table.primary_key), indexes, references,
-        row_count(session.engine, table), table.comment)
+        row_count(session.engine, table) if (rights := session.limits(catalog)) is None or rights.sees_all(table)
+        else None, table.comment)
 
 
 OPERATIONS = (HttpOperation("GET", "/catalog", get, "Tables, collections and views, with columns, keys and indexes",

@@ -8,7 +8,6 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.query.session import Session
-from phantomdb.core.roles import Role
 from phantomdb.server.failures import WrongMediaType
 from phantomdb.server.operations import Call, HttpOperation, json_response
 
@@ -62,7 +61,7 @@ def _load(session: Session, upload: Upload, file: IO[bytes]) -> Imported:
     from phantomdb.core.query.transfer.importing import Import, Importer, Quiet
     from phantomdb.core.query.transfer.names import Name
     from phantomdb.core.query.transfer.source import Form
-    session.require(Role.WRITER, "load files")
+    session.require_writing("load files")
     form = Form(upload.format, upload.delimiter, None, upload.null, upload.header, upload.encoding, upload.skip,
                 upload.decimal, upload.dates, upload.sheet)
     job = Import(f"/proc/self/fd/{file.fileno()}", form, Name.parse(upload.table), upload.mode,

@@ -21,12 +21,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Literal
 
 import msgspec
 
 from phantomdb.core.errors import CorruptionError, InvalidArgument, StorageError
-from phantomdb.core.roles import Role
+from phantomdb.core.roles import AnyRole
 from phantomdb.server.scram import verifier_of
 
 FILE_NAME = "keys.json"
@@ -35,16 +34,12 @@ _KEY = re.compile(r"phantom_([0-9a-f]{8})_([\w-]{43})", re.ASCII)
 _SCRYPT = {"n": 1 << 14, "r": 8, "p": 1, "dklen": 32}
 
 
-_ROLES: dict[Role, Literal["reader", "writer", "admin"]] = {
-    Role.READER: "reader", Role.WRITER: "writer", Role.ADMIN: "admin"}
-
-
 class Key(msgspec.Struct, frozen=True):
     """What is stored of a key."""
 
     id: str
     name: str
-    role: Literal["reader", "writer", "admin"]
+    role: str                            # reader, writer, admin, or a name from CREATE ROLE
     salt: bytes
     hash: bytes
     created: datetime
@@ -68,7 +63,7 @@ def _unreadable(file: Path, error: OSError) -> StorageError:
                         path=str(file), errno=error.errno)
 
 
-def add(directory: Path, name: str, role: Role) -> str:
+def add(directory: Path, name: str, role: AnyRole) -> str:
     """Create a key and return it; it cannot be recovered later. Raises InvalidArgument if the name is taken."""
     if not _NAME.fullmatch(name):
         raise InvalidArgument("a name may have up to 63 letters, digits and . _ @ -")
@@ -77,7 +72,7 @@ def add(directory: Path, name: str, role: Role) -> str:
     with _changing(directory) as keys:
         if any(key.name == name for key in keys):
             raise InvalidArgument(f'there is a key "{name}"; remove it first, or choose another name')
-        keys.append(Key(number, name, _ROLES[role], salt, _hash(secret, salt), datetime.now(UTC), verifier_of(text)))
+        keys.append(Key(number, name, str(role), salt, _hash(secret, salt), datetime.now(UTC), verifier_of(text)))
     return text
 
 

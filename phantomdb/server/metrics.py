@@ -14,6 +14,8 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metri
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 from starlette.responses import Response
 
+from phantomdb.core.query.session_state import require
+from phantomdb.core.roles import Role
 from phantomdb.server.admission.counters import BOUNDS_S
 from phantomdb.server.operations import Call, HttpOperation
 
@@ -98,7 +100,7 @@ async def get(call: Call[None]) -> Response:
             now.register(ClusterFigures(member))
         return generate_latest(now)
 
-    service.caller(call.request)                             # any role may ask, and a busy server answers, too
+    require(service.caller(call.request).role, Role.READER, "read the metrics")      # a busy server answers, too
     return Response(await asyncio.to_thread(figures), headers={"Content-Type": CONTENT_TYPE_LATEST})
 
 

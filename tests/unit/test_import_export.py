@@ -279,7 +279,7 @@ GRANT SELECT ON TABLE stock.city TO PUBLIC;
 def test_a_script_of_pg_dump(command: Command, tmp_path: Path) -> None:
     (tmp_path / "dump.sql.gz").write_bytes(gzip.compress(DUMP.encode()))
     assert command("import", tmp_path / "dump.sql.gz") == 0, command.errors
-    assert "GRANT has no effect here" in command.errors
+    assert command.sql("SELECT has_table_privilege('public', 'stock.city', 'SELECT')") == [(True,)]
     assert "CREATE FUNCTION is skipped" in command.errors and "CREATE TRIGGER is skipped" in command.errors
     assert command.sql("INSERT INTO stock.city (name) VALUES ('Como') RETURNING id") == [(3,)]
     assert command.sql("SELECT name FROM stock.city ORDER BY id") == [("Rome",), (None,), ("Como",)]

@@ -15,6 +15,10 @@ _Row: TypeAlias = tuple[Any, ...]
 def require_unchanged(writer: RowWriter, row_key: bytes, mark: int) -> int:
     """Raises TriggeredDataChange if the row was written since the transaction's `mark`."""
 
+def set_checks(writer: RowWriter, checks: tuple[tuple[str | None, Callable[..., object]], ...]) -> None:
+    """Sets what new rows must pass: (view, test of a row) for each WITH CHECK OPTION. The first may be (None, the
+    policies), which raises for (command, whether the row is the new one, row) before any constraint does."""
+
 class RowChange:
     """Any thread may run one. `returned`: the positions of the stored columns that the expressions of `returning`
     read."""
@@ -23,8 +27,9 @@ class RowChange:
     def operation(self) -> Operation: ...
     @property
     def takes_numbers(self) -> bool: ...
+    require: Callable[..., None] | None
     def run(self, core: TransactionCore, rows: RowTransaction, source: Iterable[_Row], tail: _Row = (),
-            view_checks: tuple[tuple[str, Callable[[Sequence[Any]], object]], ...] = (),
+            view_checks: tuple[tuple[str | None, Callable[..., object]], ...] = (),
             unfinished: Unfinished | None = None) -> int | list[_Row]:
         """The number of changed rows, or the rows of RETURNING. Errors as of RowWriter. `unfinished`: of a statement
         with several changes, which the caller finishes."""

@@ -14,6 +14,8 @@ from cpython.tuple cimport PyTuple_GET_SIZE
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
+from functools import partial
+
 from ..storage.block cimport KIND_DELETE
 from ..storage.cursor cimport VersionRef
 from ..storage.hashing cimport key_hash
@@ -51,6 +53,10 @@ cpdef int require_unchanged(RowWriter writer, bytes row_key, uint64_t mark) exce
     return 0
 
 
+def set_checks(RowWriter writer not None, tuple checks not None):
+    writer.view_checks = checks
+
+
 cdef class RowChange:
     """Base of the three. Any thread may run one."""
 
@@ -60,6 +66,7 @@ cdef class RowChange:
     cdef tuple returning             # expressions, or None
     cdef tuple returned              # positions of the stored columns that they read
     cdef readonly bint takes_numbers
+    cdef public object require       # RowChecks.require, for attempt(); or None
 
     cdef int prepare(self, tuple operations, object numbers, tuple returning, tuple returned) except -1:
         cdef Operation operation
@@ -81,6 +88,8 @@ cdef class RowChange:
         cdef RowWriter writer = RowWriter.__new__(RowWriter)
         writer.start(self.operation.rules, core, rows, self.numbers)
         writer.routines = routines
+        if self.require is not None:
+            writer.view_checks = ((None, partial(self.require, tail, None)),)
         if not self.takes_numbers:
             return self.run_with(writer, source, tail, is_raw)
         writer.taken = []
@@ -103,6 +112,7 @@ cdef class RowChange:
             count = self.write(writer, source, tail, is_raw, results, &work)
         finally:
             writer.end(&work)
+        writer.view_checks = ()      # the actions of foreign keys pass no checks
         if is_whole_statement:
             finish(writer)
         return count if results is None else results
@@ -186,6 +196,8 @@ cdef class RowInsert(RowChange):
         cdef list whole
         if not writer.read_row(row_key, None, work):
             raise writer.rules.missing_row()
+        if writer.view_checks and writer.view_checks[0][0] is None:      # before anything is computed from the row
+            writer.view_checks[0][1]("update", False, writer.format.decode(&work.before, None))
         whole = writer.format.decode(&work.before, conflict.reads)
         whole += proposed[:writer.format.count]
         whole += tail

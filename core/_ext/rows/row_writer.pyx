@@ -203,14 +203,15 @@ cdef class RowWriter:
         if rules.collection is not None:
             row[0], row[1] = rules.collection.completed(row[0], row[1], validates=self.validates)
         for trigger in operation.before:
-            returned = trigger.fire(self.routines, row, old)
-            if returned is None:
+            if (returned := trigger.fire(self.routines, row, old)) is None:
                 return False
             row[:] = returned
             if len(row) != self.format.count:
                 raise ValueError(f"{len(row)} values for a row of {self.format.count}")
         for position, expression in operation.generated:
             row[position] = expression.value(row)
+        if self.view_checks and self.view_checks[0][0] is None:          # row security: see set_checks()
+            self.view_checks[0][1]("insert" if old is None else "update", True, row)
         for position in operation.writes:
             if row[position] is None and not rules.columns[position].is_nullable:
                 raise rules.null_value(position, self.failing(operation, row, old, work))
@@ -218,7 +219,7 @@ cdef class RowWriter:
             if expression.value(row) is False:
                 raise rules.failed_check(name, self.failing(operation, row, old, work))
         for name, shows in self.view_checks:
-            if shows(row) is not True:
+            if name is not None and shows(row) is not True:
                 raise rules.hidden_by_view(name, row)
         return True
 
@@ -646,8 +647,7 @@ cdef class RowWriter:
         self.announce(operation)
         try:
             self.begin(&work, False)
-            row = self.new_row(operation, values, False, &work)
-            if row is None:
+            if (row := self.new_row(operation, values, False, &work)) is None:
                 return None
             self.add_row(operation, self.numbers.next_row_ids(self.rules.number, 1).start
                          if self.format.has_hidden_key else None, NO_ARBITER, &work)

@@ -60,6 +60,14 @@ class ChangeRun(StatementRun):
     def _run(self, session: SessionState, apply: Callable[..., Any], parameters: Any) -> Any:
         """The result of `apply`, in the open transaction or in one of its own. None: nothing has changed."""
 
+class GuardedRun(StatementRun):
+    inner: Any
+    session_values: Any
+    run_values: Any
+    count: int
+    width: int
+    def run(self, session: Any, parameters: Sequence[Any]) -> Any: ...
+
 class ValuesChange:
     """Writes the rows of VALUES by `write`, a RowChange.attempt. `is_raw`: the writer tests the parameters, not
     `fits`."""

@@ -3,6 +3,7 @@
     KnownTexts                   from a text to its fast statement
     ReadRun, QueryRun, ChangeRun test the session and its transaction, read or change, make the Result
     ValuesChange, QueryChange    the `apply` of a change: from parameters to the source rows of the row writer
+    GuardedRun                   puts the values that policies need before the parameters of another statement
     KeyQuery                     the query of a change that finds its row by the primary key
 """
 cimport cython
@@ -192,6 +193,30 @@ cdef class ChangeRun(StatementRun):
             if changed is None and core.state == TRANSACTION_OPEN:
                 core.rollback_to(mark)
         return changed
+
+
+cdef class GuardedRun(StatementRun):
+    """Runs `inner`, which has `width` parameters, with computed values before the `count` given ones."""
+
+    cdef public object inner, session_values, run_values
+    cdef public Py_ssize_t count, width
+
+    def run(self, session, parameters):
+        cdef tuple given, values
+        if len(parameters) != self.count:
+            return None
+        try:
+            if self.fits is not None and (parameters := self.fits(parameters)) is None:
+                return None
+            given = tuple(parameters)
+            if self.session_values is not None:
+                values = (<dict> session.policy_values).get(self.session_values)
+                given = (self.session_values.of(session) if values is None else values) + given
+            if self.run_values is not None:
+                given = self.run_values(session, given)
+        except _refusals:
+            return None
+        return self.inner.run(session, given if len(given) == self.width else given[:self.width])
 
 
 # -------------------------------------------------------------------- source rows

@@ -164,15 +164,22 @@ class _Compiler:
         cells = tuple([tuple([over_row(cell, subqueries=self.subqueries) for cell in row]) for row in values])
         checks = statement.checks if isinstance(statement, plan.Insert | plan.Update) else ()
         conditions = self.over([check.condition for check in checks], self.positions, self.width)
+        row_checks = None
+        if not isinstance(statement, plan.Delete) and statement.policies:
+            from phantomdb.core.query.changes.policies import RowChecks
+            row_checks = RowChecks(self.rules.table.name, statement.policies, self.positions)
+            self.expressions += [check.condition for check in statement.policies]
+            if isinstance(change, RowChange) and not row_checks.has_queries:
+                change.require = row_checks.require
         returning = (None if isinstance(statement, plan.Merge) else statement.returning) or plan.Returning((), (), ())
         takes_many = bool(values) and not self.subqueries and len(self.operations) == 1 and not any(
-            facts(expression).traits & PARAMETER for expression in self.expressions)
+            facts(expression).traits & (PARAMETER | SUBQUERY) for expression in self.expressions)
         return ChangeProgram(
             self.rules.number, type(statement).__name__.upper(), query, cells, key, self.late,
             any(facts(cell).traits & WRITES for row in values for cell in row), change,
             tuple(zip([check.view for check in checks], conditions, strict=True)), tuple(self.subqueries), values,
             tuple(self.expressions), takes_many, reach_of(self.operations), returning.names,
-            tuple([item.column.type for item in returning.items]))
+            tuple([item.column.type for item in returning.items]), row_checks)
 
     # ---------------------------------------------------------------- the query
 
@@ -256,6 +263,6 @@ def _with_cells(expression: plan.Expression, cells: Mapping[int, plan.Expression
 def _is_scan(node: plan.Node) -> bool:
     """Whether the node reads a single table, which gives each row once and can return its records."""
     below = node
-    while isinstance(below, (plan.Project, plan.Filter)):
+    while isinstance(below, (plan.Project, plan.Filter)) or (isinstance(below, plan.Limit) and below.is_barrier):
         below = below.input
     return isinstance(below, plan.Scan) and not facts(node).traits & SUBQUERY

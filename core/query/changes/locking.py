@@ -24,7 +24,6 @@ from phantomdb.core.query.errors import LockNotAvailable
 from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.result import Result, result_of
-from phantomdb.core.roles import Role
 from phantomdb.core.tables.rows import RowTransaction, cover_validated
 from phantomdb.core.values import BIGINT
 
@@ -42,7 +41,7 @@ def run(executor: QueryExecutor, query: plan.Query, rows: RowTransaction, parame
         ) -> Result:
     """Runs a query with a locking clause. LockNotAvailable: NOWAIT met a locked row; RetryableConflict: the wait was
     too long, there is a deadlock, or a row has changed since the transaction began; InsufficientPrivilege."""
-    executor.session.require(Role.WRITER, "lock rows")
+    executor.session.require_writing("lock rows")
     locked_rows = _LockingQuery(executor, query, rows, parameters).run()
     width = len(query.columns)
     return result_of(query.names, [column.type for column in query.columns], [row[:width] for row in locked_rows], tag)
@@ -51,7 +50,11 @@ def run(executor: QueryExecutor, query: plan.Query, rows: RowTransaction, parame
 def lock_table(session: SessionState, rows: RowTransaction, table: int, *, waits: bool) -> None:
     """Waits for others that lock the table. The transaction commits only if nobody else has written to it.
     LockNotAvailable, RetryableConflict, InsufficientPrivilege."""
-    session.require(Role.WRITER, "lock tables")
+    session.require_writing("lock tables")
+    rows = rows.unguarded
+    if (rights := session.limits(rows.catalog)) is not None:
+        rights.require_use(rows.catalog.table(table))
+        rights.require_one(("update", "delete", "truncate"), rows.catalog.table(table))
     start, stop = id_range(table)
     _Locks(session, rows).take(start, waits)
     session.refresh(rows)
@@ -167,7 +170,7 @@ class _LockingQuery:
         for _ in range(MAX_LOOKS):
             transaction = session.probe()
             try:
-                rows = session.rows_of(transaction)
+                rows = session.rows_of(transaction).unguarded
                 if session.unsaved(rows, self._rows.catalog) is not None:
                     raise RetryableConflict("a definition has changed; run the transaction again")
                 rows.catalog = self._rows.catalog

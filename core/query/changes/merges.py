@@ -1,10 +1,10 @@
 """MERGE: the first clause that applies to a row of the source says what the row writer does with it."""
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from phantomdb.core._ext.rows.row_changes import require_unchanged
+from phantomdb.core._ext.rows.row_changes import require_unchanged, set_checks
 from phantomdb.core._ext.rows.row_expressions import RowExpression, computed_rows
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core._ext.rows.statement_end import finish
@@ -31,9 +31,11 @@ class RowMerge:
         self._rules, self._clauses = rules, clauses
 
     def run(self, core: TransactionCore, rows: RowTransaction, source: Iterable[tuple[Any, ...]],
-            tail: tuple[Any, ...], _view_checks: object, unfinished: Unfinished | None = None) -> int:
+            tail: tuple[Any, ...], checks: tuple[tuple[str | None, Callable[..., object]], ...],
+            unfinished: Unfinished | None = None) -> int:
         """Returns the number of changed rows. The arguments are those of RowChange.run()."""
         writer = RowWriter(self._rules, core, rows, rows.sequences, unfinished)
+        set_checks(writer, checks)
         for announced in filter(None, [clause.operation for clause in self._clauses]):
             writer.announce(announced)
         touched, count, mark = set[bytes](), 0, core.mark()
@@ -46,6 +48,8 @@ class RowMerge:
             if row_key in touched:
                 raise CardinalityViolation("MERGE command cannot affect row a second time",
                                            table=self._rules.table.name)
+            if checks and row_key is not None and (old := rows.get(self._rules.layout, row_key)) is not None:
+                checks[0][1](operation.event.lower(), False, old)        # only policies check a MERGE
             values, = computed_rows((whole,), clause.values)
             if operation.event == "UPDATE":
                 require_unchanged(writer, row_key, mark)
@@ -55,6 +59,7 @@ class RowMerge:
                     operation, row_key, values, ()):
                 touched.add(row_key)
                 count += 1
+        set_checks(writer, ())
         if unfinished is None:
             finish(writer)
         return count

@@ -29,12 +29,14 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_changes import RowChange
     from phantomdb.core._ext.rows.row_writer import Unfinished
     from phantomdb.core.query.changes.merges import RowMerge
+    from phantomdb.core.query.changes.policies import RowChecks, RunQuery
     from phantomdb.core.tables.reach import Reach
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
 
 Row = tuple[Any, ...]
 Cells = tuple[tuple[RowExpression, ...], ...]
+Checks = tuple[tuple[str | None, Callable[..., object]], ...]                # see row_changes.set_checks()
 PART_ROWS = 1000                         # rows that INSERT ... SELECT holds as Python's values at a time
 
 
@@ -68,6 +70,7 @@ class ChangeProgram:
     reach: Reach
     names: tuple[str, ...]               # of RETURNING
     types: tuple[Type, ...]
+    row_checks: RowChecks | None         # of row security
 
     def run(self, executor: Queries, rows: RowTransaction, parameters: Sequence[Any],
             source: list[Row] | None = None, unfinished: Unfinished | None = None) -> int | list[Row]:
@@ -85,8 +88,8 @@ class ChangeProgram:
             source_rows = (row for part in result.parts(PART_ROWS) for row in part)
         else:
             source_rows = executor.rows_of(self.query, rows, parameters) if source is None else source
-        return self.change.run(rows.transaction.core, rows, self.shaped(source_rows, tail), tail, self._checks(tail),
-                               unfinished)
+        checks = self._checks(tail, lambda query, values: executor.rows_of(query, rows, values))
+        return self.change.run(rows.transaction.core, rows, self.shaped(source_rows, tail), tail, checks, unfinished)
 
     def run_many(self, rows: RowTransaction, parameters: Sequence[Sequence[Any]]) -> int:
         """Runs an INSERT that `takes_many` for all rows of parameters as one statement."""
@@ -111,9 +114,12 @@ class ChangeProgram:
             return source
         return (computed_rows(((*row, *tail),), late)[0] for row in source)
 
-    def _checks(self, tail: Row) -> tuple[tuple[str, Callable[[Sequence[Any]], object]], ...]:
-        return self.view_checks and tuple([(view, partial(_with_tail, shows, tail))
-                                           for view, shows in self.view_checks])
+    def _checks(self, tail: Row, run: RunQuery | None = None) -> Checks:
+        checks: Checks = self.view_checks and tuple([(view, partial(_with_tail, shows, tail))
+                                                     for view, shows in self.view_checks])
+        if self.row_checks is None:
+            return checks
+        return (None, partial(self.row_checks.require, tail[:-1] if self.subqueries else tail, run)), *checks
 
 
 def _with_tail(expression: RowExpression, tail: Row, row: Sequence[Any]) -> object:

@@ -54,8 +54,8 @@ def prepare(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog)
     change = program.change
     parts = [*(cell for row in program.values for cell in row if _moment(cell) is None), *program.expressions,
              *program.reach.expressions, *(() if query is None else (query.query.plan,))]
-    if not isinstance(change, RowChange) or program.reach.expires or program.subqueries or program.view_checks or any(
-            map(needs_session, parts)):
+    if not isinstance(change, RowChange) or program.reach.expires or program.subqueries or program.view_checks or (
+            program.row_checks is not None and program.row_checks.has_queries) or any(map(needs_session, parts)):
         return SessionChange(catalog, program, fits, read, None)
     fast = _of_values(program, change, fits, catalog) if query is None else _of_query(
         program, change, fits, read or _read_few(query), catalog)

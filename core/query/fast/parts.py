@@ -97,6 +97,8 @@ def simple_scan_of(node: plan.Node) -> SimpleScan:
                 raise NotFast
             simple.order = [(simple.sources[column_of(key.expression).id], key.is_descending) for key in node.keys]
             return simple
+        case plan.Limit(is_barrier=True):
+            return simple_scan_of(node.input)
         case plan.Limit(offset=None, with_ties=False):
             simple = simple_scan_of(node.input)
             if simple.limit is not None:

@@ -27,7 +27,10 @@ def prepare(statement: plan.Statement, prepared: PreparedQueries, catalog: Catal
             is_typed: bool = False) -> FastStatement | None:
     """The fast statement, or None. `catalog`: the one with which the statement was bound; `used`: the relations that it
     names. `is_typed`: its parameters are variables, whose values always have the declared types."""
-    fast = _prepared(statement, prepared, catalog, tag)
+    try:
+        fast = prepared.fast(statement, catalog, lambda ready, cache: _prepared(ready, cache, catalog, tag))
+    except QueryError:                                       # the general path reports what the role may not do
+        return None
     if fast is not None:
         fast.add_relations(used)
         if is_typed and fast.fits is not None:

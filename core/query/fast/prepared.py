@@ -11,7 +11,7 @@ twice as many after each failure, because the parameters of one run say little a
 """
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.plan_runs import PreparedRun
@@ -87,7 +87,7 @@ class PreparedQueries:
     def __init__(self, engine: QueryEngine) -> None:
         self.engine = engine
         # (id of the source object, kind of entry) -> (source object, entry)
-        self._cache: Bounded[tuple[int, str], tuple[Any, Any]] = Bounded(PREPARED_QUERIES)
+        self._cache: Bounded[tuple[int, Hashable], tuple[Any, Any]] = Bounded(PREPARED_QUERIES)
 
     def of(self, query: plan.Query, catalog: Catalog) -> PreparedQuery:
         """The prepared query, from the cache if the same `query` object came before."""
@@ -121,6 +121,11 @@ class PreparedQueries:
         value: U = cached
         return value
 
+    def fast(self, statement: plan.Statement, catalog: Catalog,
+             make: Callable[[plan.Statement, PreparedQueries], FastStatement | None]) -> FastStatement | None:
+        """The fast statement that `make` gives. core/access/executor.py guards the statement before."""
+        return make(statement, self)
+
     def keep_first(self, statement: plan.Statement, fast: FastStatement) -> None:
         self._store(statement, "first", fast)
 
@@ -129,9 +134,9 @@ class PreparedQueries:
         entry = self._cache.pop((id(statement), "first"), None)
         return entry[1] if entry is not None and entry[0] is statement else None
 
-    def _cached(self, source: Any, kind: str) -> Any:
+    def _cached(self, source: Any, kind: Hashable) -> Any:
         entry = self._cache.get((id(source), kind))
         return entry[1] if entry is not None and entry[0] is source else None
 
-    def _store(self, source: Any, kind: str, value: Any) -> None:
+    def _store(self, source: Any, kind: Hashable, value: Any) -> None:
         self._cache.put((id(source), kind), (source, value))

@@ -11,11 +11,14 @@ row to be judged is dropped, so that more rows count. core/tables/live.py uses t
 """
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import re
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from phantomdb.core._ext.dataclass import fields, is_dataclass
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Function, Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported, QueryError
 from phantomdb.core.query.functions import registry
@@ -27,6 +30,8 @@ from phantomdb.core.values import Kind, Type, Value
 # Kinds whose equal values are also equal, and have the same hash, in Python.
 _HASHED = frozenset({Kind.BOOL, Kind.INT, Kind.TEXT, Kind.UUID, Kind.BYTES, Kind.DATE, Kind.TIMESTAMP,
                      Kind.TIMESTAMPTZ})
+_OF_THE_TIME = frozenset({"now", "current_timestamp", "current_date", "current_time", "localtimestamp", "localtime",
+                          "transaction_timestamp", "statement_timestamp", "clock_timestamp"})
 
 
 class Dependency(NamedTuple):
@@ -64,6 +69,25 @@ def dependencies_of(query: plan.Query, parameters: Sequence[Value] = ()) -> tupl
             return tuple(dict.fromkeys(dependencies))
 
 
+def follows_clock(tree: object, catalog: Catalog, tables: Iterable[int]) -> bool:
+    """Whether time alone can change a result: rows of `tables` expire, or the plan or a function of it names the
+    time."""
+    def names_time(function: int, seen: set[int]) -> bool:
+        called = catalog.get(function)
+        if not isinstance(called, Function) or function in seen:
+            return False
+        seen.add(function)
+        words = set(re.findall(r"\w+", f"{called.text} {called.block}".lower()))
+        return not _OF_THE_TIME.isdisjoint(words) or any(
+            isinstance(item, Function) and item.name.lower() in words and names_time(item.id, seen)
+            for item in catalog.objects.values())
+
+    return any(index.ttl_s is not None for number in tables if isinstance(table := catalog.get(number), Table)
+               for index in table.indexes) or any(
+        (isinstance(part, plan.Call) and part.name in _OF_THE_TIME)
+        or ((function := plan.called_routine(part)) is not None and names_time(function, set())) for part in walk(tree))
+
+
 def _scans(tree: Any, conditions: list[plan.Expression]) -> Iterator[_Restricted]:
     """Every scan in `tree`, with the conditions that its rows must meet to matter: `conditions`, which the outputs of
     `tree` must meet, and those between `tree` and the scan."""
@@ -75,6 +99,8 @@ def _scans(tree: Any, conditions: list[plan.Expression]) -> Iterator[_Restricted
         case plan.Filter():
             yield from _scans(tree.input, conditions + conjuncts(tree.condition))
             yield from _inside(tree.condition)
+        case plan.Limit(is_barrier=True):
+            yield from _scans(tree.input, conditions)
         case plan.Project() | plan.Sort():
             yield from _scans(tree.input, conditions)
             yield from _inside(tree.items if isinstance(tree, plan.Project) else tree.keys)

@@ -159,6 +159,20 @@ class _Pusher:
         source = self.under(node.input, parts, reading(read, (key.expression for key in keys)))
         return node if source is node.input and keys is node.keys else plan.Sort(source, keys)
 
+    def limit(self, node: plan.Limit, parts: Conditions, read: Read) -> plan.Node:
+        """Only a barrier lets conditions pass: those that cannot tell of the rows below it."""
+        if not node.is_barrier:
+            return filtered(self.alone(node, reading(read, parts)), parts)
+        from phantomdb.core.query.planning.barriers import passing
+        passes = passing(node)
+        above = [part for part in parts if not passes(part)]
+        source = self.under(node.input, list(filter(passes, parts)), reading(read, above))
+        return filtered(node if source is node.input else replace(node, input=source), above)
+
+    def alone(self, node: Any, read: Read) -> plan.Node:
+        """The replacement for a node through which conditions cannot pass."""
+        return node                                          # type: ignore[no-any-return]
+
     def project(self, node: plan.Project, parts: Conditions, read: Read) -> plan.Node:
         below: Conditions = []
         above: Conditions = []
@@ -264,6 +278,7 @@ def _may_move_through(part: plan.Expression, meanings: dict[int, plan.Expression
 
 _RULES: dict[type, Callable[[Any, Any, Conditions, Read], plan.Node]] = {
     plan.Filter: _Pusher.filter, plan.Sort: _Pusher.sort, plan.Project: _Pusher.project, plan.Join: _Pusher.join,
+    plan.Limit: _Pusher.limit,
 }
 _PUSHED = _Pusher()
 

@@ -11,6 +11,7 @@ from phantomdb.core._ext.rows.row_reads import sample_rows
 from phantomdb.core.catalog.objects import Table, TableStatistics
 from phantomdb.core.catalog.storage import save_statistics
 from phantomdb.core.query.planning.figures import column_statistics, compared
+from phantomdb.core.roles import Role
 from phantomdb.core.tables.rows import RowTransaction
 
 if TYPE_CHECKING:
@@ -36,6 +37,8 @@ def analyze(session: Session, table: int) -> TableStatistics:
 
 
 def _saved(session: Session, rows: RowTransaction, table: int) -> TableStatistics:
+    if isinstance(session.role, str):
+        session.require(Role.WRITER, "ANALYZE")
     rows.fence(table)                                        # nothing is saved if the table is dropped meanwhile
     statistics = _gathered(session, rows, rows.catalog.table(table))
     save_statistics(rows.catalog_space, statistics)

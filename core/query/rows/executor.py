@@ -188,7 +188,7 @@ class _Preparer:
             case plan.Sort():
                 return self.sort(node, None)
             case plan.Limit():
-                return self.limit(node)
+                return self.node(node.input, wanted) if node.is_barrier else self.limit(node)
             case plan.Aggregate():
                 from phantomdb.core.query.rows import aggregates
                 return aggregates.aggregate(self, node)

@@ -123,6 +123,7 @@ def load_batches(session: Session, table: Table, names: Sequence[str], batches: 
     session's transaction if one is open, else atomically. Errors as for INSERT; LimitExceeded: too much for a
     transaction."""
     columns = _columns(table, names)
+    is_free = _require_loading(session, table)
     if session.in_transaction:
         loaded = session.run(lambda rows: _insert(rows, table.id, columns, batches))
         session.engine.figures.note(table.id, loaded)
@@ -135,16 +136,27 @@ def load_batches(session: Session, table: Table, names: Sequence[str], batches: 
     store = session.engine.store
     takes_tables = store.replica is None                     # a node's tables come only from the shared log
     with _transaction(session):
-        may_ingest = count > FEW_ROWS and store.engine.routing is None and session.run(
-            lambda rows: _may_ingest(rows, table.id), writes=False)
+        may_ingest = is_free and count > FEW_ROWS and store.engine.routing is None and session.run(
+            lambda rows: _may_ingest(rows.unguarded, table.id), writes=False)
         if not may_ingest:
             loaded = session.run(lambda rows: _insert(rows, table.id, columns, whole))
         elif takes_tables:
-            loaded = session.run(lambda rows: _Ingest(session, rows, table.id, columns).run(whole))
+            loaded = session.run(lambda rows: _Ingest(session, rows.unguarded, table.id, columns).run(whole))
     if may_ingest and not takes_tables:
         loaded = _load_in_parts(session, table.id, columns, whole)
     session.engine.figures.note(table.id, loaded)
     return loaded
+
+
+def _require_loading(session: Session, table: Table) -> bool:
+    """Whether the rows need no checks of the role's rights. FeatureNotSupported: policies apply, as in PostgreSQL."""
+    rights = session.limits(session.catalog)
+    if rights is not None and rights.has_policies(table):
+        raise FeatureNotSupported("COPY FROM and loads are not supported with row-level security; use INSERT",
+                                  table=table.name)
+    if rights is not None:
+        rights.require("insert", table, ())
+    return rights is None or rights.is_free_in(table)
 
 
 def _stoppable(batches: Iterable[Batch]) -> Iterator[Batch]:
@@ -221,7 +233,7 @@ def _load_in_parts(session: Session, number: int, columns: Sequence[Column], bat
                 loaded += part.row_count
     except BaseException:
         with contextlib.suppress(PhantomError), _transaction(session):       # the first error counts
-            session.run(lambda rows: _take_back(rows, number, loaded))
+            session.run(lambda rows: _take_back(rows.unguarded, number, loaded))
         raise
     return loaded
 
@@ -245,6 +257,7 @@ def load_accepted(session: Session, table: Table, names: Sequence[str], batch: B
     """Adds the valid rows of a batch in one transaction, and returns the errors of the others. Foreign keys are checked
     at the end, and a violation rejects the whole batch. Errors as for load_batches()."""
     columns = _columns(table, names)
+    _require_loading(session, table)
     refused: dict[int, QueryError] = {}
 
     def insert(rows: RowTransaction) -> int:

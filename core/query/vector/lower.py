@@ -349,6 +349,8 @@ class _Printer:
         return number
 
     def limit(self, node: Limit) -> str:
+        if node.is_barrier:
+            return " OFFSET 0"                               # DuckDB moves no filter through it
         count, offset = self.count(node.count, "LIMIT"), self.count(node.offset, "OFFSET")
         return ("" if count is None else f" LIMIT {count}") + ("" if offset in (None, 0) else f" OFFSET {offset}")
 

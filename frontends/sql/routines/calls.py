@@ -44,6 +44,7 @@ def bind_procedure(binder: BaseExpressionBinder, call: Node) -> tuple[Invocation
         raise UndefinedFunction(f"procedure {'.'.join(names_of(call['funcname']))} does not exist", position=position)
     if not invocation.function.is_procedure:
         raise WrongObjectType(f"{invocation.function.name} is not a procedure; call it by SELECT", position=position)
+    _require_execute(binder, invocation.function)
     items = tuple([plan.Item(binder.builder.column(value.type), value)
                    for value in invocation.arguments or [plan.TRUE]])
     return invocation, plan.Query(plan.Project(plan.Values((), ((),)), items), ("",) * len(items),
@@ -67,8 +68,17 @@ def _function(binder: BaseExpressionBinder, call: Node) -> Invocation | None:
         raise FeatureNotSupported("trigger functions can only be called as triggers", position=position)
     if any(option in call for option in _OF_AGGREGATES):
         raise WrongObjectType(f"{name} is not an aggregate function", position=position)
+    _require_execute(binder, invocation.function)
     binder.queries.calls_routines = True
     return invocation
+
+
+def _require_execute(binder: BaseExpressionBinder, function: Function) -> None:
+    """The body of a function may call another without a grant, unless that one has more rights than its caller."""
+    rights = binder.queries.names.rights
+    if rights is not None and (binder.queries.variables is None or function.is_definer):
+        rights.require_use(function)
+        rights.require("execute", function)
 
 
 def _rows(binder: BaseExpressionBinder, invocation: Invocation, name: str) -> plan.TableFunction:

@@ -20,7 +20,7 @@ from phantomdb.core.query.errors import (
 from phantomdb.core.values import BIGINT, REGCLASS, TEXT, VOID, Type
 from phantomdb.frontends.sql import definitions_expressions as x
 from phantomdb.frontends.sql.datatypes import column_type, name_of_type, variable_type
-from phantomdb.frontends.sql.definitions_nodes import QualifiedName, Written, only, option_text
+from phantomdb.frontends.sql.definitions_nodes import QualifiedName, Written, only, option_flag, option_text
 from phantomdb.frontends.sql.definitions_steps import Work
 from phantomdb.frontends.sql.names import Names
 from phantomdb.frontends.sql.parse import CHANGES, Node, names_of, split
@@ -34,7 +34,7 @@ from phantomdb.frontends.sql.routines.signature import Signature, current_type, 
 from phantomdb.frontends.sql.settings import stored_setting
 
 KINDS = {"OBJECT_FUNCTION": "function", "OBJECT_PROCEDURE": "procedure", "OBJECT_ROUTINE": ""}
-_NO_EFFECT = {"parallel", "cost", "rows", "leakproof", "security", "support", "window"}
+_NO_EFFECT = {"parallel", "cost", "rows", "leakproof", "support", "window"}
 _MODES = {"DEFAULT": "i", "IN": "i", "OUT": "o", "TABLE": "o", "INOUT": "b", "VARIADIC": "v"}
 _PSEUDO_TYPES = {"any", "anyelement", "anyarray", "anynonarray", "anyenum", "anyrange", "anycompatible",
                  "anycompatiblearray", "anycompatiblenonarray", "record", "refcursor", "event_trigger", "internal"}
@@ -143,6 +143,8 @@ def _with_options(work: Work, function: Function, options: Sequence[Node]) -> Fu
             function = replace(function, volatility=option_text(option))
         elif name == "strict":
             function = replace(function, is_strict=option_text(option).lower() in ("true", "t", "1"))
+        elif name == "security":
+            function = replace(function, is_definer=option_flag(option))
         elif name == "set":
             body = option["arg"]["VariableSetStmt"]
             setting, value = stored_setting(body, work.queries.configuration)
@@ -162,7 +164,7 @@ def _create(catalog: Catalog, work: Work, function: Function, may_replace: bool)
         change = Change(catalog.with_object(function), created=function.id)
     elif may_replace:
         _require_same_use(old, function, catalog)
-        function = replace(function, comment=old.comment, id=old.id)
+        function = replace(function, comment=old.comment, id=old.id, grants=old.grants)
         change = with_replaced(work, catalog, function)
     else:
         raise DuplicateFunction(f'function "{function.name}" already exists with same argument types')

@@ -95,8 +95,9 @@ def result_types(function: Function, signature: Signature, types: Sequence[Type 
     return wanted
 
 
-def inlined(queries: BaseQueryBinder, tree: T, around: tuple[int, ...] = ()) -> T:
-    """`tree` with the bodies of the functions that can be inlined. `around`: those that it is the body of."""
+def inlined(queries: BaseQueryBinder, tree: T, around: tuple[int, ...] = (), *, only_values: bool = False) -> T:
+    """`tree` with the bodies of the functions that can be inlined. `around`: those that it is the body of.
+    `only_values`: functions that give rows stay calls."""
     def change(part: Any) -> Any:
         function = queries.names.catalog.get(plan.called_routine(part) or 0)
         if not isinstance(function, Function):
@@ -104,7 +105,7 @@ def inlined(queries: BaseQueryBinder, tree: T, around: tuple[int, ...] = ()) -> 
         arguments = part.arguments[3:]
         may_have_steps, queries.may_have_steps = queries.may_have_steps, False
         try:
-            if function.id not in around and len(around) < MAX_NESTING and (
+            if function.id not in around and len(around) < MAX_NESTING and not (only_values and function.is_set) and (
                     body := _body(queries, function, part, (*around, function.id))) is not None:
                 return body
         except QueryError:                                   # the call raises it, if it is ever made
@@ -120,7 +121,9 @@ def _body(queries: BaseQueryBinder, function: Function, call: plan.Call | plan.T
           ) -> plan.Part | None:
     language, text = body_of(function)
     arguments, signature = call.arguments[3:], signature_of(function, queries.names.catalog)
-    if language != "sql" or function.settings or signature.result == VOID or signature.result_domain or any(
+    if function.is_definer or function.settings:
+        return None
+    if language != "sql" or signature.result == VOID or signature.result_domain or any(
             parameter.domain for parameter in signature.parameters) or any(
             facts(argument).traits & (VOLATILE | SUBQUERY) for argument in arguments):
         return None

@@ -62,7 +62,8 @@ def _binder(work: Work, catalog: Catalog, schema: int) -> QueryBinder:
 
 
 def _inlined_anew(queries: QueryBinder, stored: StoredExpression) -> StoredExpression:
-    return stored if stored.with_calls is None else replace(stored, bound=inlined(queries, stored.with_calls))
+    calling = stored.with_calls
+    return stored if calling is None else replace(stored, bound=inlined(queries, calling, only_values=True))
 
 
 def _with_expressions(value: Any, change: Callable[[StoredExpression], StoredExpression]) -> Any:
@@ -100,8 +101,8 @@ def _bound_anew(work: Work, queries: QueryBinder, table: Table) -> Table:
                 return again.changed(lambda bound: queries.builder.assign(bound, stored.bound.type, table.name))
         return stored
 
-    after: Table = _with_expressions(replace(table, triggers=()), change)
-    return replace(after, triggers=table.triggers)
+    after: Table = _with_expressions(replace(table, triggers=(), policies=()), change)
+    return replace(after, triggers=table.triggers, policies=table.policies)
 
 
 def _names_function(catalog: Catalog, text: str) -> bool:

@@ -5,6 +5,7 @@ The session is already inside the statement that calls it (core/query/session_ro
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from typing import Any, NamedTuple
 
 from phantomdb.core.bounded import Bounded
@@ -138,10 +139,11 @@ def _of_sql(function: Function, signature: Signature, text: str) -> Program:
 
 def _run(function: Function, program: Program, frame: Frame) -> None:
     try:
-        if not function.settings:
+        if not function.settings and not function.is_definer:
             program.run(frame)
             return
-        with overridden(frame.session, function.settings):
+        session = frame.session
+        with overridden(session, function.settings), session.as_definer() if function.is_definer else nullcontext():
             program.run(frame)
     except QueryError as error:
         unplaced(error)
@@ -267,7 +269,7 @@ def fire(sql: BaseSqlSession, table: Table, trigger: Trigger, operation: str, ne
         fired = triggers.put(key, _fired(engine.shared(Programs), rows.catalog, table, trigger))
     _, function, program, row, values, types = fired
     frame = Frame(sql, [False, new, old, operation, *values], types.copy(), row, attempt)
-    if attempt is None or function.settings:
+    if attempt is None or function.settings or function.is_definer:
         _run(function, program, frame)
     else:                                                    # nobody sees the errors of an attempt
         program.run(frame)

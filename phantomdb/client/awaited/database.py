@@ -10,7 +10,7 @@ When a task is cancelled, the server stops its running call, and rolls back its 
 from __future__ import annotations
 
 import os
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Generator, Iterable
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Generator, Iterable, Mapping
 from contextlib import asynccontextmanager
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar
@@ -28,6 +28,7 @@ from phantomdb.client.streams import LiveFeed, NotificationFeed, keys_feed, rows
 from phantomdb.client.turns import RUN_TIMEOUT_S, Attempts
 from phantomdb.client.upkeep import value_of
 from phantomdb.core.query.result import Row
+from phantomdb.core.roles import AnyRole
 from phantomdb.core.storage.timestamps import AsOf
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.protocol.drivers import BLOCKING
@@ -175,6 +176,10 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
         """await db.timestamp: the timestamp of the newest visible commit"""
         timestamp: Awaitable[int] = self._source.run(value_of, "timestamp")
         return timestamp
+
+    def session(self, *, role: AnyRole | None = None, claims: Mapping[str, Any] | str | None = None) -> AsyncDatabase:
+        """async with db.session(role="member", claims={...}) as user: as for phantomdb.connect()."""
+        return AsyncDatabase(self._pool.target.acting(role, claims))
 
     def transaction(self, *, isolation: Isolation = "serializable") -> AsyncTransaction:
         return AsyncTransaction(self._pool, self._source, isolation)

@@ -10,7 +10,7 @@ from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.roles import AnyRole, Role
+from phantomdb.core.roles import AnyRole, Role, role_named
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 
 if TYPE_CHECKING:
@@ -172,7 +172,7 @@ class Authenticator:
 
 
 def _caller(key: Key) -> Caller:
-    return Caller(key.name, Role[key.role.upper()], key)
+    return Caller(key.name, role_named(key.role), key)
 
 
 def _refusal(text: str) -> Unauthorized:

@@ -19,7 +19,7 @@ from phantomdb.core.errors import InvalidArgument, LimitExceeded, NotLeader, Sna
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.session_state import require
-from phantomdb.core.roles import Role
+from phantomdb.core.roles import Role, role_named
 from phantomdb.core.stopping import thread
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.protocol.answers import (
@@ -213,13 +213,15 @@ class Calls(SessionCalls):
     # ---------------------------------------------------------------- who asks
 
     def call_hello(self, greeting: dict[str, Any]) -> Answer:
-        """{"version", "key", "database", "session", "window", "resumes", "settings"}"""
+        """{"version", "key", "database", "session", "window", "resumes", "settings", "role", "claims"}"""
         if greeting.get("version", 0) < 1:
             raise InvalidArgument(f"this server speaks version {VERSION} of the protocol")
         if self._session is not None:                        # nothing would close the first session
             raise InvalidArgument("this connection already has a session; open another connection")
         name, role, *_ = self.client.log_in(str(greeting.get("key") or ""))
-        session = self.database.session(greeting.get("database") or "main", name, role)
+        session = self.database.session(greeting.get("database") or "main", name, role, greeting.get("claims"))
+        if (wanted := greeting.get("role")) is not None:
+            session.log_in_as(role := role_named(wanted))
         self.sql = session.frontend("sql")
         self._session = session
         self._takes_arrow = greeting.get("arrow") is True
@@ -234,6 +236,8 @@ class Calls(SessionCalls):
         self._peer.admit()
         self._version = min(greeting["version"], VERSION)
         about = {"version": self._version, "server": f"PhantomDB {__version__}", "role": str(role)}
+        if "role" in greeting or "claims" in greeting:
+            about["has_roles"] = True
         if self._peer.message_bytes_max != MESSAGE_BYTES_MAX:
             about["message_bytes_max"] = self._peer.message_bytes_max
         if self._server.home is not None and (member := self._server.home.member) is not None:
@@ -410,8 +414,9 @@ class Calls(SessionCalls):
         is_inside = self.transaction is not None
         if method not in _KEY_VALUE and not (is_inside and method in _OF_TRANSACTION):
             raise InvalidArgument(f"there is no method {method!r} of keys and values")
+        (self.inner or self.session).require(Role.READER, "use keys and values")
         if method not in (*_READING_KEYS, "snapshot"):
-            self.session.require(Role.WRITER, "change keys")
+            (self.inner or self.session).require(Role.WRITER, "change keys")
             if self.receipts is not None and not is_inside:
                 with self.database.transaction() as transaction:       # it has read nothing, and meets nobody
                     getattr(transaction.kv, method)(*arguments)

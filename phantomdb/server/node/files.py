@@ -13,7 +13,6 @@ from collections.abc import Iterator
 from typing import IO, TYPE_CHECKING, Any
 
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
-from phantomdb.core.roles import Role
 from phantomdb.protocol.answers import Answer, Copied, Done, Imported, Rows, Written
 from phantomdb.protocol.errors import FileLost
 from phantomdb.server.node.script_files import ScriptFiles
@@ -87,7 +86,7 @@ class FileCalls:
     def call_upload(self, number: int | None, data: bytes) -> Answer:
         """Append to a file; without a number, to a new one."""
         if number is None:
-            self.session.require(Role.WRITER, "send files")
+            self.session.require_writing("send files")
             number, file = self._new_file()
         else:
             file = self._file(number)

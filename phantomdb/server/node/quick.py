@@ -54,6 +54,8 @@ class QuickCalls:
             self._session = calls.receipts
             self._changes.leave_receipts(*calls.receipts.session_state)
         self._changes.may_write = session.may_write
+        if isinstance(session.role, str):                    # the general path asks whether it may use keys and values
+            answers.calls.pop("kv", None)
         answers.state, answers.generation_checked = calls.state, calls.generation_checked
         answers.is_inside = inner is not None or session.rows is not None
         if not answers.is_inside:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, TransactionClosed
 from phantomdb.core.query.cancellation import Cancellation
+from phantomdb.core.roles import CLAIMS
 from phantomdb.protocol.answers import Answer, Done, State
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.node.files import FileCalls
@@ -94,16 +95,19 @@ class SessionCalls(FileCalls):
 
     def call_begin(self, isolation: str = "serializable", turn: int | None = None, holds: bool = False) -> Done:
         """`turn` is an advisory lock that the transaction takes before it reads anything. With `holds`, others cannot
-        change what it has read until it ends. A reader gets neither: it meets no conflicts, and must hold up no one."""
+        change what it has read until it ends. A reader, or a role of the catalog, gets neither: it must hold up no
+        one."""
         session = self.session
-        if not session.may_write:
+        if not session.may_write or isinstance(session.role, str):
             turn, holds = None, False
         if self.transaction is not None:
             raise InvalidArgument("this connection already has a transaction; end it first")
         transaction = self.database.transaction(isolation=isolation)         # type: ignore[arg-type]
         inner = self._inner
         if inner is None or self._is_inner_used or inner.sequence_values:
-            inner = self._inner = self.database.session(session.name, session.user, session.role)
+            inner = self._inner = self.database.session(session.name, *session.login, session.settings.get(CLAIMS))
+            if session.role != session.login[1]:             # after SET ROLE
+                inner.take_identity(session)
         inner.within, self._is_inner_used = self._interruption, turn is not None     # it may wait for its turn
         transaction.use(inner)
         self.transaction, self._savepoints = transaction, []

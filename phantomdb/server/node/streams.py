@@ -3,11 +3,13 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.roles import Role
+from phantomdb.core.tables.rows import HIDDEN
 from phantomdb.protocol.answers import Item
 from phantomdb.protocol.types import type_to_wire
 
@@ -62,11 +64,12 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
         return Stream(database, query.next, query.close, lambda: query.is_closed, _live_update,
                       about=[list(query.names), [type_to_wire(type_) for type_ in query.types]])
     if kind == "changes":
-        changes = database.changes(*arguments)
+        changes = session.changes(*arguments)
         return Stream(database, changes.next, changes.close, lambda: changes.is_closed, _row_batch, int)
     if kind == "notifications":
         return _listened(database, session, *arguments)
     if kind == "watch":
+        session.require(Role.READER, "use keys and values")
         return _watched(database, arguments[0] if arguments else None)
     if kind == "documents":
         from phantomdb.frontends.document.watching import token_after
@@ -118,8 +121,20 @@ def _live_update(update: LiveUpdate) -> list[Any]:
 
 
 def _row_batch(batch: RowBatch) -> list[Any]:
+    """A table comes with the columns that some row of the batch shows. Beside a key alone, the others are nil."""
     tables = {change.table.id: change.table for change in batch.changes}
+    changes = [[change.table.id, change.key, change.old, change.new] for change in batch.changes]
+    shown: dict[int, Sequence[int]] = {number: range(len(table.columns)) for number, table in tables.items()}
+    for number, table in tables.items():
+        if table.has_row_security or table.grants:
+            rows: list[Any] = [row for change in changes if change[0] == number for row in change[2:] if row]
+            shown[number] = [at for at in shown[number] if not rows or any(row[at] is not HIDDEN for row in rows)]
+            for change in [change for change in changes if change[0] == number]:
+                change[2:] = [_shown(row, shown[number]) for row in change[2:]]
     return [batch.timestamp,
-            [[table.id, table.name, [[column.name, type_to_wire(column.type)] for column in table.columns]]
-             for table in tables.values()],
-            [[change.table.id, change.key, change.old, change.new] for change in batch.changes]]
+            [[number, table.name, [[table.columns[at].name, type_to_wire(table.columns[at].type)]
+                                   for at in shown[number]]] for number, table in tables.items()], changes]
+
+
+def _shown(row: Any, positions: Sequence[int]) -> list[Any] | None:
+    return None if row is None else [None if row[at] is HIDDEN else row[at] for at in positions]

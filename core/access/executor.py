@@ -1,0 +1,207 @@
+"""The executor of a session that is not the admin's. Each plan that comes to it passes the guard (guard.py) first, so a
+frontend cannot forget that. The result is cached by the plan object, the role and the catalog, like prepared queries.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any, TypeVar, cast
+
+from phantomdb.core._ext.rows.statement_runs import GuardedRun
+from phantomdb.core.query import plan
+from phantomdb.core.query.execution import Executor
+from phantomdb.core.query.fast.parameters import fitting
+from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
+from phantomdb.core.query.fast.statements import FastStatement, Parameters
+from phantomdb.core.query.planning.facts import CONTEXT, facts
+from phantomdb.core.query.planning.rewrite import walk
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.row_writer import Unfinished
+    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.access.guard import Guarded
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.changes.programs import ChangeProgram
+    from phantomdb.core.query.fast.attempts import Attempt
+    from phantomdb.core.query.query_executor import Profile, Row
+    from phantomdb.core.query.result import Result, RowStream
+    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.tables.rows import RowTransaction
+
+T = TypeVar("T")
+S = TypeVar("S", bound=plan.Statement)
+
+
+class GuardedQueries(PreparedQueries):
+    """The cache of prepared queries as one session may use it."""
+
+    def __init__(self, session: SessionState, shared: PreparedQueries) -> None:
+        self.engine, self._cache, self._session, self.shared = shared.engine, shared._cache, session, shared
+
+    def guarded(self, statement: S, catalog: Catalog) -> Guarded[S] | None:
+        """None: no rule can concern the session. Raises the errors of Guard."""
+        rights = self._session.limits(catalog)
+        if rights is None:
+            return None
+        kind = self._session.scope[2:]
+        cached: tuple[int, Guarded[S]] | None = self._cached(statement, kind)
+        if cached is None or cached[0] != catalog.version:
+            from phantomdb.core.access.guard import Guard
+            cached = catalog.version, cast("Guarded[S]", Guard(rights, catalog, kind[1]).guarded(statement))
+            self._store(statement, kind, cached)
+        return cached[1]
+
+    def of(self, query: plan.Query, catalog: Catalog) -> PreparedQuery:
+        guarded = self.guarded(query, catalog)
+        if guarded is None or guarded.statement is query:
+            return self.shared.of(query, catalog)
+        return cast("PreparedQuery", _GuardedQuery(self._session, guarded, self.shared.of(guarded.statement, catalog)))
+
+    def change(self, statement: plan.Change, catalog: Catalog, *, is_for_vector: bool = False) -> ChangeProgram:
+        guarded = self.guarded(statement, catalog)
+        return self.shared.change(statement if guarded is None else guarded.statement, catalog,
+                                  is_for_vector=is_for_vector)
+
+    def fast(self, statement: plan.Statement, catalog: Catalog,
+             make: Callable[[plan.Statement, PreparedQueries], FastStatement | None]) -> FastStatement | None:
+        guarded = self.guarded(statement, catalog)
+        fast = make(statement if guarded is None else guarded.statement, self.shared)
+        if fast is None or guarded is None:
+            return fast
+        fast.add_relations(guarded.used)
+        if guarded.session_values is None and guarded.run_values is None:
+            return fast
+        fits = None if guarded.run_values is None else fitting((tuple(
+            part for part in walk(statement) if isinstance(part, plan.Parameter)),))
+        if guarded.run_values is not None and fits is None:
+            return None
+        return GuardedStatement(fast, guarded, _parameter_count(statement), fits)
+
+    def keep_first(self, statement: plan.Statement, fast: FastStatement) -> None:
+        self._store(statement, ("first", *self._session.scope[2:]), fast)
+
+    def first(self, statement: plan.Statement) -> FastStatement | None:
+        entry = self._cache.pop((id(statement), ("first", *self._session.scope[2:])), None)
+        return entry[1] if entry is not None and entry[0] is statement else None
+
+
+def _parameter_count(statement: plan.Statement) -> int:
+    return 1 + max((part.index for part in walk(statement) if isinstance(part, plan.Parameter)), default=-1)
+
+
+class _GuardedQuery:
+    """The part of a PreparedQuery that frontends use."""
+
+    __slots__ = ("_guarded", "_prepared", "_session")
+
+    def __init__(self, session: SessionState, guarded: Guarded[plan.Query], prepared: PreparedQuery) -> None:
+        self._session, self._guarded, self._prepared = session, guarded, prepared
+
+    def rows(self, core: TransactionCore | None, parameters: Sequence[Any], rows: RowTransaction | None = None,
+             version: bytes | None = None, check: Callable[[], None] | None = None) -> Any:
+        if self._session.cancellation is None and facts(self._prepared.query.plan).traits & CONTEXT:
+            return None                                      # a policy needs the context of a running statement
+        return self._prepared.rows(core, self._guarded.parameters(self._session, parameters), rows and rows.unguarded,
+                                   version, check)
+
+
+class GuardedStatement(GuardedRun, FastStatement):
+    """A fast statement whose first parameters are computed (values.py). `count`: of the others; `fits` tests them."""
+
+    __slots__ = ("_guarded",)
+
+    def __init__(self, inner: FastStatement, guarded: Guarded[Any], count: int, fits: Any) -> None:
+        FastStatement.__init__(self, inner.catalog, inner.tag, inner.is_exact)
+        self.inner, self._guarded, self.fits = inner, guarded, fits
+        self.session_values, self.run_values = guarded.session_values, guarded.run_values
+        self.count, self.width = count, _parameter_count(guarded.statement)
+
+    def add_relations(self, relations: Any) -> None:
+        self.inner.add_relations(relations)
+
+    def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
+        result: Result | None = None if self.run_values is not None else self.inner.run_in(
+            attempt, self._guarded.parameters(attempt.caller, parameters)[:self.width])
+        return result
+
+
+class GuardedExecutor(Executor):
+    """Guards each statement and hands it to `unguarded`, which runs the parts of it without coming back here."""
+
+    prepared: GuardedQueries
+
+    def __init__(self, unguarded: Executor) -> None:
+        self.unguarded, self.session = unguarded, unguarded.session
+        self.prepared = GuardedQueries(unguarded.session, unguarded.prepared)
+
+    @property
+    def profiles(self) -> list[Profile] | None:
+        return self.unguarded.profiles
+
+    @profiles.setter
+    def profiles(self, profiles: list[Profile] | None) -> None:
+        self.unguarded.profiles = profiles
+
+    def _ready(self, statement: S, rows: RowTransaction, parameters: Sequence[Any]
+               ) -> tuple[S, RowTransaction, Sequence[Any]]:
+        """The arguments for `unguarded`."""
+        guarded = self.prepared.guarded(statement, rows.catalog)
+        if guarded is None:
+            return statement, rows.unguarded, parameters
+        self._note(guarded, rows)
+        return guarded.statement, rows.unguarded, guarded.parameters(self.session, parameters)
+
+    def execute(self, statement: plan.Statement, rows: RowTransaction, parameters: Sequence[Any], tag: str) -> Result:
+        guarded = self.prepared.guarded(statement, rows.catalog)
+        if guarded is None:
+            return self.unguarded.execute(statement, rows, parameters, tag)
+        session, rows = self.session, rows.unguarded
+        result = self.unguarded.execute(guarded.statement, rows, guarded.parameters(session, parameters), tag)
+        self._note(guarded, rows)                            # afterwards: FOR UPDATE must be the first to read
+        return result
+
+    def execute_many(self, statement: plan.Change | plan.Steps, rows: RowTransaction,
+                     parameters: Sequence[Sequence[Any]]) -> int:
+        guarded = self.prepared.guarded(statement, rows.catalog)
+        if guarded is None:
+            return self.unguarded.execute_many(statement, rows, parameters)
+        self._note(guarded, rows)
+        return self.unguarded.execute_many(guarded.statement, rows.unguarded,
+                                           [guarded.parameters(self.session, row) for row in parameters])
+
+    def _note(self, guarded: Guarded[Any], rows: RowTransaction) -> None:
+        """Makes the commit of a change fail if a grant, policy or role that allowed it has changed."""
+        if self.session.read_inside is not None:
+            self.session.read_inside.update(guarded.used)
+        if not isinstance(guarded.statement, plan.Query):
+            rows.fence_all(guarded.used, writes=True)
+
+    def change(self, program: ChangeProgram, rows: RowTransaction, parameters: Sequence[Any],
+               source: list[Row] | None = None, unfinished: Unfinished | None = None) -> Result:
+        return self.unguarded.change(program, rows.unguarded, parameters, source, unfinished)
+
+    def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
+        return self.unguarded.query(*self._ready(query, rows, parameters), tag)
+
+    def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
+        return self.unguarded.rows_of(*self._ready(query, rows, parameters))
+
+    def by_keys(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
+        return self.unguarded.by_keys(*self._ready(query, rows, parameters))
+
+    def vector(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
+        return self.unguarded.vector(*self._ready(query, rows, parameters), tag)
+
+    def stream(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], use: Callable[[RowStream], T]
+               ) -> T:
+        return self.unguarded.stream(*self._ready(query, rows, parameters), use)
+
+    def profiled(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> int:
+        self.require_figures(query, rows.catalog, "a profile")
+        return self.unguarded.profiled(*self._ready(query, rows, parameters))
+
+    def require_figures(self, statement: plan.Statement, catalog: Catalog, what: str) -> None:
+        if (guarded := self.prepared.guarded(statement, catalog)) is not None:
+            rights = self.session.limits(catalog)
+            assert rights is not None
+            rights.require_figures(what, [catalog.table(number) for relation in guarded.used
+                                          for number in catalog.tables_below(relation)])

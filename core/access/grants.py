@@ -1,0 +1,63 @@
+"""GRANT, REVOKE and ALTER DEFAULT PRIVILEGES, as functions of the catalog."""
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.access.rights import grants_of
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import (
+    TEMPORARY_SCHEMA, Database, DefaultGrant, Function, Grant, Schema, Securable, Sequence, Table, View,
+)
+
+# For each kind of object its privileges, with the letters and in the order of PostgreSQL's ACLs.
+PRIVILEGES: dict[str, dict[str, str]] = {
+    "table": {"insert": "a", "select": "r", "update": "w", "delete": "d", "truncate": "D", "references": "x",
+              "trigger": "t"},
+    "column": {"insert": "a", "select": "r", "update": "w", "references": "x"},
+    "sequence": {"select": "r", "update": "w", "usage": "U"},
+    "function": {"execute": "X"},
+    "schema": {"usage": "U", "create": "C"},
+    "database": {"create": "C", "temporary": "T", "connect": "c"}}
+_CLASSES: dict[type, str] = {Table: "table", View: "table", Sequence: "sequence", Function: "function",
+                             Schema: "schema", Database: "database"}
+
+
+def class_of(item: Securable) -> str:
+    """Its key in PRIVILEGES."""
+    return _CLASSES[type(item)]
+
+
+def with_grants(catalog: Catalog, number: int, grants: Collection[Grant], *, are_granted: bool) -> Catalog:
+    """Adds or removes grants. Revoking a privilege on a table revokes it on its columns, too."""
+    item = catalog.objects[number]
+    assert isinstance(item, Securable)
+    before = grants_of(item)
+    after = dict.fromkeys((*before, *grants)) if are_granted else [
+        grant for grant in before if grant not in grants and replace(grant, column=0) not in grants]
+    return catalog if tuple(after) == before else catalog.with_object(replace(item, grants=tuple(after)))
+
+
+def with_default_grants(catalog: Catalog, database: int, defaults: Collection[DefaultGrant], *, are_granted: bool
+                        ) -> Catalog:
+    item = catalog.objects[database]
+    assert isinstance(item, Database)
+    after = dict.fromkeys((*item.default_grants, *defaults)) if are_granted else [
+        default for default in item.default_grants if default not in defaults]
+    return catalog.with_object(replace(item, default_grants=tuple(after)))
+
+
+def with_defaults_applied(before: Catalog, catalog: Catalog) -> Catalog:
+    """Gives the objects that are new in `catalog` their default grants."""
+    for number in list(catalog.objects.differences(before.objects)):
+        item = catalog.get(number)
+        if before.get(number) is not None or not isinstance(item, Securable) or isinstance(item, Database):
+            continue
+        schema = item if isinstance(item, Schema) else catalog.schema_by_id(item.schema)
+        database = catalog.objects[schema.database]
+        assert isinstance(database, Database)
+        if schema.name != TEMPORARY_SCHEMA:
+            catalog = with_grants(catalog, number, [
+                default.grant for default in database.default_grants
+                if default.kind == class_of(item) and default.schema in (0, schema.id)], are_granted=True)
+    return catalog

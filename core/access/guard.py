@@ -1,0 +1,414 @@
+"""The pass over a bound plan, before it is optimized: the one place where rights and policies meet statements.
+
+    Scan, RowsByKey     SELECT on the columns that the plan names; the policies as a Filter under a barrier
+    ViewScan            SELECT on the view; its query, whose tables are read as the owner unless security_invoker
+    a change            the privilege for each column that it sets; the policies for old rows, and checks for new ones
+
+Which policies apply to what is as in PostgreSQL's table "Policies Applied by Command Type".
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import count
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
+
+from phantomdb.core._ext.dataclass import dataclass, replace
+from phantomdb.core.access.values import Lifter, Row, SessionValues, run_values
+from phantomdb.core.catalog.dependencies import index_columns_of
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function, Policy, StoredExpression, Table, View
+from phantomdb.core.catalog.views import shown_rows, view_below
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import InsufficientPrivilege, InvalidObjectDefinition
+from phantomdb.core.query.planning.barriers import barrier
+from phantomdb.core.query.planning.facts import SUBQUERY, facts
+from phantomdb.core.query.planning.optimizer import conjunction
+from phantomdb.core.query.planning.rewrite import references, renumbered, transform, walk
+from phantomdb.core.values import BOOL
+
+if TYPE_CHECKING:
+    from phantomdb.core.access.rights import Rights
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.session_state import SessionState
+
+T = TypeVar("T")
+_common_tables = count(1 << 32)          # numbers above those that a binder assigns
+# What the size and the contents of tables can be told from.
+_FIGURES = ("pg_catalog.pg_stat", "pg_catalog.pg_sequences")
+
+
+@dataclass(frozen=True, slots=True)
+class Guarded(Generic[T]):
+    """A statement as it runs for one role. `used`: the relations and roles on whose definitions that rests.
+    `lifted`: what `run_values` computes."""
+
+    statement: T
+    used: frozenset[int]
+    session_values: SessionValues | None
+    run_values: Callable[[SessionState, Row], Row] | None
+    lifted: tuple[plan.Expression, ...]
+
+    def parameters(self, session: SessionState, parameters: Sequence[Any]) -> Sequence[Any]:
+        """The parameters of `statement`, from those of the statement that it was made of."""
+        if self.session_values is not None:
+            parameters = (*self.session_values.of(session), *parameters)
+        return parameters if self.run_values is None else self.run_values(session, tuple(parameters))
+
+
+class _Reading(NamedTuple):
+    """How the relations in a part of a plan are read. `named`: the columns that the part reads. `is_owners`: it is the
+    query of a view. `is_written`: the role has written it, and so names schemas. `locked`: for the ROW_KEY of each
+    scan whose rows are locked, the commands whose policies apply. `rows` replace `target`, the scan of a change."""
+
+    named: set[int]
+    is_owners: bool = False
+    is_written: bool = False
+    locked: Mapping[int, tuple[str, ...]] | None = None
+    target: plan.Scan | None = None
+    rows: plan.Node | None = None
+
+
+class Guard:
+    """Guards one statement, or the checks for single rows. Its methods raise InsufficientPrivilege, and
+    InvalidObjectDefinition for a policy that needs itself. `applies_policies` False: row_security is off."""
+
+    def __init__(self, rights: Rights, catalog: Catalog, applies_policies: bool) -> None:
+        self.rights, self.catalog, self._applies_policies = rights, catalog, applies_policies
+        self._used = set(rights.role_ids)
+        self._settings = Lifter()
+        self._has_barriers = False
+        self._inside: list[int] = []                         # the tables whose policies are being added
+
+    def guarded(self, statement: plan.Statement) -> Guarded[plan.Statement]:
+        """Its `statement` is the same object if there was nothing to add."""
+        if not isinstance(statement, plan.Steps):
+            return self.finished(self._statement(statement))
+        before = [replace(step, statement=self._statement(step.statement)) for step in statement.before]
+        return self.finished(plan.Steps(tuple(before), self._statement(statement.last)))
+
+    def finished(self, tree: T) -> Guarded[T]:
+        tree, operands = self._settings.numbered(tree), Lifter()
+        if self._has_barriers:
+            late = [step.parameter or 0 for step in tree.before if step.parameter is not None] if isinstance(
+                tree, plan.Steps) else []
+            tree = operands.numbered(operands.without_operands(tree, late))
+        settings, values = tuple(self._settings.expressions), None
+        if settings:                                         # a role's statements share them
+            values = self.rights.cache.get(settings) or self.rights.cache.setdefault(settings, SessionValues(settings))
+        return Guarded(tree, frozenset(self._used), values,
+                       run_values(operands.expressions) if operands.expressions else None, tuple(operands.expressions))
+
+    def _statement(self, statement: plan.Query | plan.Change) -> plan.Query | plan.Change:
+        for part in walk(statement):
+            function = self.catalog.get(plan.called_routine(part) or 0)
+            if isinstance(function, Function) and function.is_definer:
+                self.rights.require("execute", function)
+        if not isinstance(statement, plan.Query):
+            return self._change(statement)
+        locks = () if statement.locks is None else statement.locks.rows
+        for lock in locks:
+            self.rights.require("update", self.catalog.table(lock.table), ())
+        locked = {lock.key.id: ("update", "select") for lock in locks}
+        return self._read(statement, _Reading(references(statement) - locked.keys(), is_written=True, locked=locked))
+
+    # ---------------------------------------------------------------- reading
+
+    def _read(self, tree: T, reading: _Reading) -> T:
+        def guarded(part: Any) -> Any:
+            if part is reading.target:
+                return reading.rows
+            if isinstance(part, plan.Scan | plan.RowsByKey):
+                return self._scan(part, reading)
+            if isinstance(part, plan.ViewScan):
+                return self._view(part, reading)
+            if isinstance(part, plan.VirtualTable) and part.name.startswith(_FIGURES):
+                self._has_barriers = True
+                return self._figures(part)
+            return part
+
+        return transform(tree, guarded)
+
+    def _scan(self, scan: plan.Scan | plan.RowsByKey, reading: _Reading) -> plan.Node:
+        table = self.catalog.get(scan.table)
+        is_past = isinstance(scan, plan.Scan) and scan.as_of is not None
+        if not isinstance(table, Table):
+            if is_past and not isinstance(self.rights.role, str):        # dropped since; its binder knows its rules
+                return scan
+            raise InsufficientPrivilege("permission denied for a table that has been dropped")
+        self._used.add(table.id)
+        if reading.is_owners and not (isinstance(scan, plan.Scan) and scan.is_invokers):
+            return scan
+        if reading.is_written:
+            self.rights.require_use(table)
+        if is_past:
+            self.rights.require_past(table, "AS OF")
+        locked = reading.locked or {}
+        commands = next((locked[item.column.id] for item in scan.columns if item.column.id in locked), ("select",))
+        self.rights.require("select", table, _named(table, scan.columns, reading.named))
+        return self._filtered(scan, table, commands)
+
+    def _filtered(self, scan: plan.Scan | plan.RowsByKey, table: Table, commands: Sequence[str]) -> plan.Node:
+        if not self.rights.has_policies(table):
+            return scan
+        columns = {item.source: item.column for item in scan.columns}
+        more = [plan.ScanColumn(plan.extra_column(column.type, column.name), column.id) for column in table.columns
+                if column.id not in columns]
+        columns.update({item.source: item.column for item in more})
+        conditions = [condition for command in commands for _, condition in self._conditions(
+            table, command, columns.__getitem__, is_of_new_row=False)]
+        self._has_barriers = True
+        return barrier(plan.Filter(replace(scan, columns=(*scan.columns, *more)),
+                                   conjunction(dict.fromkeys(conditions)) or plan.TRUE))
+
+    def _view(self, scan: plan.ViewScan, reading: _Reading) -> plan.Node:
+        view = self.catalog.get(scan.view)
+        if not isinstance(view, View):
+            raise InsufficientPrivilege("permission denied for a view that has been dropped")
+        if reading.is_written:
+            self.rights.require_use(view)
+        self.rights.require("select", view, [item.stored for item in scan.columns if item.column.id in reading.named])
+        self._require_views_below(view)
+        query = renumbered(view.query, plan.extra_column, _common_tables.__next__)
+        if scan.as_of is not None:
+            self.rights.require_past(view, "AS OF")
+            query = transform(query, lambda part: replace(part, as_of=scan.as_of)
+                              if isinstance(part, plan.Scan) and part.as_of is None else part)
+        tree = self._read(query.plan, _Reading(references(query), is_owners=self._is_owners(view)))
+        self._has_barriers = True
+        return barrier(plan.Project(tree, tuple([plan.Item(item.column, query.columns[item.stored - 1])
+                                                 for item in scan.columns])))
+
+    def _is_owners(self, view: View) -> bool:
+        """A temporary view is its session's own, which need not be the admin's."""
+        return self.catalog.schema_by_id(view.schema).name != TEMPORARY_SCHEMA
+
+    def _require_views_below(self, view: View) -> None:
+        """A view's query contains those of the views that it names, and so does not tell what it reads of them."""
+        self._used.add(view.id)
+        for number, positions in view.reads:
+            self.rights.require("select", self.catalog.view(number), positions)
+        for number in view.depends_on:
+            if isinstance(below := self.catalog.get(number), View):
+                self._require_views_below(below)
+
+    def _figures(self, node: plan.VirtualTable) -> plan.Node:
+        """Statistics are about all rows. Tables that have a row for each table leave out those with hidden rows."""
+        named = {item.column.name: item.column for item in node.columns}
+        schema = named.get("schemaname")
+        name = named.get("relname") or named.get("tablename") or named.get("sequencename")
+        if schema is None or name is None:
+            return node
+        shown = [plan.Call(BOOL, "and", (
+            plan.Call(BOOL, "=", (schema, plan.Literal(schema.type, self.catalog.objects[item.schema].name))),
+            plan.Call(BOOL, "=", (name, plan.Literal(name.type, item.name)))))
+            for item in self.catalog.objects.values() if self.rights.hides_figures_of(item)]
+        return barrier(plan.Filter(node, plan.Call(BOOL, "not", (_any(shown),))))
+
+    # ---------------------------------------------------------------- changes
+
+    def _change(self, change: plan.Change) -> plan.Change:
+        table = self.catalog.table(change.table)
+        view = None if isinstance(change, plan.Merge) or not change.view else self.catalog.view(change.view)
+        checks = change.checks if isinstance(change, plan.Insert | plan.Update) else ()
+        if isinstance(change, plan.Insert | plan.Update) and checks:
+            change = replace(change, checks=())
+        named = references(change) - (set() if isinstance(change, plan.Insert) else {change.key.id})
+        needs = _needs(table, change, named)
+        self.rights.require_use(view or table)
+        self._used.add(table.id)
+        is_own = view is None or self._require_views(view, needs)
+        for privilege, columns in needs if is_own else ():
+            self.rights.require(privilege, table, columns)
+        for given in _inserted(change):
+            self.rights.require_sequences(table, given)
+
+        reads = ("select",) if any(privilege == "select" for privilege, _ in needs) else ()
+        policies: list[plan.PolicyCheck] = []
+        if is_own and self.rights.has_policies(table):
+            policies = self._checks_of(table, change, reads)
+        target = _target(change)
+        rows: plan.Node | None = target
+        if target is not None:
+            commands = reads if isinstance(change, plan.Merge) else (type(change).__name__.lower(), *reads)
+            rows = self._filtered(target, table, commands) if is_own else target
+            rows = rows if view is None else self._shown_by(view, target, rows)
+        after = self._read(change, _Reading(named, is_written=True, target=target, rows=rows))
+        if isinstance(after, plan.Insert | plan.Update) and checks:
+            after = replace(after, checks=self._read(checks, _Reading(references(checks), is_owners=True)))
+        return replace(after, policies=tuple(policies)) if policies and not isinstance(after, plan.Delete) else after
+
+    def _require_views(self, view: View, needs: Sequence[tuple[str, Sequence[int]]]) -> bool:
+        """Checks a change through a view. Returns whether the table, too, is changed with the role's own rights."""
+        is_own = True
+        current: View | None = view
+        while current is not None:
+            self._used.add(current.id)
+            positions = shown_rows(current).positions()
+            for privilege, columns in needs if is_own else ():
+                self.rights.require(privilege, current, [positions.get(column, -1) for column in columns])
+            is_own = current.is_invoker or not self._is_owners(view)
+            above, current = current, view_below(self.catalog, current)
+            if is_own and any(privilege == "select" for privilege, _ in needs):          # of all that the view names
+                self._require_views_below(above)
+                if current is None:
+                    scan = shown_rows(above).scan
+                    table = self.catalog.table(scan.table)
+                    self.rights.require("select", table, _named(table, scan.columns, references(above.query)))
+        return is_own
+
+    def _shown_by(self, view: View, target: plan.Scan, rows: plan.Node) -> plan.Node:
+        """The rows of the table that the view shows."""
+        shown = shown_rows(replace(view, query=renumbered(view.query, plan.extra_column, _common_tables.__next__)))
+        conditions = shown.over(target, shown.conditions)
+        if not conditions:
+            return rows
+        self._has_barriers = True
+        conditions = self._read(conditions, _Reading(references(conditions), is_owners=self._is_owners(view)))
+        return barrier(plan.Filter(rows, conjunction(conditions) or plan.TRUE))
+
+    def _checks_of(self, table: Table, change: plan.Change, reads: tuple[str, ...]) -> list[plan.PolicyCheck]:
+        checks: list[plan.PolicyCheck] = []
+        actions = {clause.action.value for clause in change.clauses} if isinstance(change, plan.Merge) else set()
+        updates = isinstance(change, plan.Insert) and bool(change.on_conflict and change.on_conflict.assignments)
+        if isinstance(change, plan.Insert) or "insert" in actions:
+            checks += self.checks(table, "insert", () if actions else reads, is_of_new_row=True)
+        if updates:
+            checks += self.checks(table, "update", reads, is_of_new_row=False)
+        for command in sorted(actions & {"update", "delete"}):
+            checks += self.checks(table, command, (), is_of_new_row=False, row="target")
+        if isinstance(change, plan.Update) or updates or "update" in actions:
+            checks += self.checks(table, "update", reads, is_of_new_row=True)
+        return checks
+
+    # ---------------------------------------------------------------- policies
+
+    def checks(self, table: Table, command: str, others: Sequence[str], *, is_of_new_row: bool, row: str = "new"
+               ) -> list[plan.PolicyCheck]:
+        """The checks for a row of `command`: its policies, and the USING of those for the `others`."""
+        def column(number: int) -> plan.Column:
+            stored = table.column_by_id(number)
+            return plan.Column(stored.type, number, stored.name)
+
+        self._used.add(table.id)
+        conditions: dict[plan.Expression, str] = {}
+        for which in (command, *others):
+            for name, condition in self._conditions(table, which, column, is_of_new_row and which == command):
+                conditions.setdefault(condition, name)
+        return [plan.PolicyCheck(command, is_of_new_row, condition, " ".join(filter(None, [
+            f"{row} row violates row-level security policy", name and f'"{name}"',
+            "" if is_of_new_row else "(USING expression)", f'for table "{table.name}"'])))
+            for condition, name in conditions.items()]
+
+    def _conditions(self, table: Table, command: str, column: Callable[[int], plan.Column], is_of_new_row: bool
+                    ) -> list[tuple[str, plan.Expression]]:
+        """What must all be true: one of the permissive policies, and each restrictive one, which comes with its
+        name."""
+        if not self._applies_policies:
+            raise InsufficientPrivilege(f'query would be affected by row-level security policy for table '
+                                        f'"{table.name}"', table=table.name)
+        policies = [(policy, stored) for policy in self.rights.policies(table, command)
+                    if (stored := (policy.check if is_of_new_row else None) or policy.using) is not None]
+        if all(policy.is_restrictive for policy, _ in policies):
+            return [("", plan.FALSE)]
+        if table.id in self._inside and any(_has_subquery(policy) for policy, _ in policies):
+            raise InvalidObjectDefinition(f'infinite recursion detected in policy for relation "{table.name}"',
+                                          table=table.name)
+        self._inside.append(table.id)
+        conditions = [(policy, self._condition(stored, column)) for policy, stored in policies]
+        self._inside.pop()
+        return [("", _any([condition for policy, condition in conditions if not policy.is_restrictive])),
+                *[(policy.name, condition) for policy, condition in conditions if policy.is_restrictive]]
+
+    def _condition(self, stored: StoredExpression, column: Callable[[int], plan.Column]) -> plan.Expression:
+        """The condition of a policy over the given columns. Its subqueries are read with the role's rights."""
+        condition, own = stored.bound, facts(stored.bound).columns
+        if facts(condition).traits & SUBQUERY:
+            outer = {part.id: part for part in walk(condition) if isinstance(part, plan.Column) and part.id in own}
+            copy = renumbered(plan.Query(plan.Filter(plan.Values((), ()), condition), (), tuple(outer.values())),
+                              plan.extra_column, _common_tables.__next__)
+            assert isinstance(copy.plan, plan.Filter)
+            condition, columns = copy.plan.condition, {new.id: column(old) for old, new in zip(outer, copy.columns,
+                                                                                               strict=True)}
+        else:
+            columns = {number: column(number) for number in own}
+        condition = self._settings.without_settings(condition)
+        condition = self._read(condition, _Reading(references(condition)))
+        return transform(condition, lambda part: columns.get(part.id, part) if isinstance(part, plan.Column) else part)
+
+
+def _has_subquery(policy: Policy) -> bool:
+    return any(facts(stored.bound).traits & SUBQUERY for stored in (policy.using, policy.check) if stored is not None)
+
+
+def _any(conditions: Sequence[plan.Expression]) -> plan.Expression:
+    return plan.FALSE if not conditions else conditions[0] if len(conditions) == 1 else plan.Call(
+        BOOL, "or", tuple(conditions))
+
+
+def _named(table: Table, columns: Iterable[plan.ScanColumn], named: set[int]) -> list[int]:
+    """The stored columns that a plan reads. The key of a row tells the values of the primary key."""
+    found: list[int] = []
+    for item in columns:
+        if item.column.id in named:
+            source = item.source.stored if isinstance(item.source, plan.FieldSource) else item.source
+            if source == plan.ROW_RECORD:
+                found += [column.id for column in table.columns]
+            elif source == plan.ROW_KEY:
+                found += [] if table.has_hidden_key else table.primary_key
+            elif source > 0:
+                found.append(source)
+    return found
+
+
+def _target(change: plan.Change) -> plan.Scan | None:
+    """The scan of the rows to change."""
+    if isinstance(change, plan.Insert):
+        return None
+    target = next((part for part in walk(change.source) if isinstance(part, plan.Scan) and part.table == change.table
+                   and any(item.column.id == change.key.id and item.source == plan.ROW_KEY for item in part.columns)),
+                  None)
+    if target is None:
+        raise InsufficientPrivilege("permission denied: the keys of the rows to change must come from their scan")
+    return target
+
+
+def _needs(table: Table, change: plan.Change, named: set[int]) -> list[tuple[str, Sequence[int]]]:
+    """The privileges that a change takes, each with its columns."""
+    def targets(assignments: Iterable[plan.Assignment]) -> list[int]:
+        return [item.target for item in assignments]
+
+    needs: list[tuple[str, Sequence[int]]] = []
+    seen = list(target.columns) if (target := _target(change)) is not None else []
+    read: list[int] = []
+    if isinstance(change, plan.Merge):
+        needs += [(clause.action.value, targets(clause.assignments)) for clause in change.clauses
+                  if clause.action is not plan.MergeAction.NOTHING]
+    else:
+        needs.append((type(change).__name__.lower(), [] if isinstance(change, plan.Delete) else targets(
+            change.assignments)))
+        seen += change.returning.stored if change.returning is not None else ()
+    if isinstance(change, plan.Insert) and (conflict := change.on_conflict) is not None:
+        seen += (*conflict.existing, *conflict.proposed)
+        if conflict.assignments:
+            needs.append(("update", targets(conflict.assignments)))
+        if conflict.index is not None:
+            read += table.primary_key if conflict.index == table.id else index_columns_of(
+                next(index for index in table.indexes if index.id == conflict.index))
+    read += _named(table, seen, named)
+    return [*needs, ("select", read)] if read else needs
+
+
+def _inserted(change: plan.Change) -> list[set[int]]:
+    """For each way in which the change inserts rows, the columns that get a value in all of them."""
+    def given(assignments: Iterable[plan.Assignment], defaults: set[int]) -> set[int]:
+        return {item.target for item in assignments if not isinstance(item.expression, plan.Default)
+                and defaults.isdisjoint(facts(item.expression).columns)}
+
+    if isinstance(change, plan.Merge):
+        return [given(clause.assignments, set()) for clause in change.clauses
+                if clause.action is plan.MergeAction.INSERT]
+    if not isinstance(change, plan.Insert):
+        return []
+    source = change.source
+    return [given(change.assignments, {column.id for row in source.rows for column, cell in zip(
+        source.columns, row, strict=True) if isinstance(cell, plan.Default)} if isinstance(source, plan.Values)
+        else set())]

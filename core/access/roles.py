@@ -1,0 +1,146 @@
+"""CREATE, ALTER and DROP ROLE, and membership, as functions of the catalog."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.access.rights import kind_of, memberships
+from phantomdb.core.catalog import names
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import NAMED_COUNT
+from phantomdb.core.catalog.objects import Database, RoleDefinition, Securable, Table
+from phantomdb.core.query.errors import (
+    DependentObjects, DuplicateObject, FeatureNotSupported, InvalidGrantOperation, ReservedName, UndefinedObject,
+)
+from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC, Role
+
+ADMINS = (OWNER, str(Role.ADMIN))        # they may do everything, so that a grant to them has no effect
+
+
+def exists(catalog: Catalog, name: str) -> bool:
+    return name in BUILT_IN or name == OWNER or catalog.role(name) is not None
+
+
+def require_role(catalog: Catalog, name: str) -> None:
+    if not exists(catalog, name):
+        raise UndefinedObject(f'role "{name}" does not exist')
+
+
+def definition_of(catalog: Catalog, name: str) -> RoleDefinition:
+    """The role to alter; reader and writer get their definition here. UndefinedObject, FeatureNotSupported."""
+    require_role(catalog, name)
+    if name in ADMINS:
+        raise FeatureNotSupported(f'role "{name}" may do everything, and cannot be altered')
+    return catalog.role(name) or RoleDefinition(catalog.new_id(), name, can_log_in=True)
+
+
+def _require_free(catalog: Catalog, name: str) -> None:
+    if name in (PUBLIC, "none") or name.startswith("pg_"):
+        raise ReservedName(f'role name "{name}" is reserved')
+    if name.lower() in BUILT_IN:
+        raise DuplicateObject(f'role "{name}" already exists: reader, writer and admin are built in')
+    if exists(catalog, names.checked(name)):
+        raise DuplicateObject(f'role "{name}" already exists')
+
+
+def create_role(catalog: Catalog, name: str) -> Catalog:
+    """ReservedName, DuplicateObject."""
+    _require_free(catalog, name)
+    return catalog.with_object(RoleDefinition(catalog.new_id(), name))
+
+
+def add_member(catalog: Catalog, role: str, member: str) -> Catalog:
+    """UndefinedObject, InvalidGrantOperation, FeatureNotSupported."""
+    require_role(catalog, role)
+    if role in ADMINS:
+        raise FeatureNotSupported(f'role "{role}" cannot be granted; give its user a key with the role admin')
+    if member in ADMINS:
+        return catalog
+    definition = definition_of(catalog, member)
+    if member in memberships(catalog, role, only_inherited=False):
+        raise InvalidGrantOperation(f'role "{role}" is a member of role "{member}"')
+    return catalog.with_object(replace(definition, member_of=tuple(sorted({*definition.member_of, role}))))
+
+
+def remove_member(catalog: Catalog, role: str, member: str) -> Catalog:
+    """UndefinedObject."""
+    require_role(catalog, role)
+    require_role(catalog, member)
+    definition = catalog.role(member)
+    return catalog if definition is None else _leaving(catalog, definition, role)
+
+
+def _own(catalog: Catalog, name: str) -> RoleDefinition:
+    if name in BUILT_IN or name == OWNER:
+        raise DependentObjects(f'cannot drop or rename role "{name}" because it is required by the database system')
+    return definition_of(catalog, name)
+
+
+def rename_role(catalog: Catalog, name: str, new_name: str) -> Catalog:
+    """UndefinedObject, ReservedName, DuplicateObject, DependentObjects."""
+    definition = _own(catalog, name)
+    _require_free(catalog, new_name)
+    catalog = _with_rights(catalog.with_object(replace(definition, name=new_name)), name, new_name)
+    for other in catalog.roles():
+        if name in other.member_of:
+            catalog = add_member(_leaving(catalog, other, name), new_name, other.name)
+    return catalog
+
+
+def _leaving(catalog: Catalog, member: RoleDefinition, role: str) -> Catalog:
+    return catalog.with_object(replace(member, member_of=tuple([name for name in member.member_of if name != role])))
+
+
+def drop_role(catalog: Catalog, name: str) -> Catalog:
+    """UndefinedObject; DependentObjects: a grant or a policy names it."""
+    definition = _own(catalog, name)
+    if users := list(_users(catalog, name)):
+        raise DependentObjects(f'role "{name}" cannot be dropped because some objects depend on it; DROP OWNED BY '
+                               "removes its grants and policies", detail="\n".join(users[:NAMED_COUNT]))
+    for other in catalog.roles():
+        if name in other.member_of:
+            catalog = _leaving(catalog, other, name)
+    return catalog.without(definition.id)
+
+
+def drop_owned(catalog: Catalog, name: str) -> Catalog:
+    """A role owns nothing, so this revokes its grants and takes it out of policies. UndefinedObject,
+    DependentObjects."""
+    require_role(catalog, name)
+    if name in ADMINS:
+        raise DependentObjects(f"cannot drop objects owned by role {name} because they are required by the database "
+                               "system")
+    return _with_rights(catalog, name, None)
+
+
+def _users(catalog: Catalog, name: str) -> Iterator[str]:
+    for item in catalog.objects.values():
+        if isinstance(item, Securable) and any(grant.role == name for grant in item.grants or ()):
+            yield f"privileges for {kind_of(item)} {item.name}"
+        if isinstance(item, Database) and any(default.grant.role == name for default in item.default_grants):
+            yield f"default privileges in database {item.name}"
+        for policy in item.policies if isinstance(item, Table) else ():
+            if name in policy.roles:
+                yield f"target of policy {policy.name} on table {item.name}"
+
+
+def _with_rights(catalog: Catalog, name: str, successor: str | None) -> Catalog:
+    """Passes the grants and policies of a role to a new name, or removes them."""
+    def renamed(role: str) -> str | None:
+        return successor if role == name else role
+
+    for item in [item for item in catalog.objects.values() if isinstance(item, Securable)]:
+        after = item
+        if item.grants:
+            after = replace(after, grants=tuple([replace(grant, role=role) for grant in item.grants
+                                                 if (role := renamed(grant.role))]))
+        if isinstance(after, Database):
+            after = replace(after, default_grants=tuple([
+                replace(default, grant=replace(default.grant, role=role)) for default in after.default_grants
+                if (role := renamed(default.grant.role))]))
+        if isinstance(after, Table) and after.policies:
+            after = replace(after, policies=tuple([replace(policy, roles=roles) for policy in after.policies
+                                                   if (roles := tuple(filter(None, map(renamed, policy.roles))))]))
+        if after != item:
+            catalog = catalog.with_object(after)
+    return catalog

@@ -1,0 +1,233 @@
+"""Rights and policies for frontends that read and write rows one by one, without a plan.
+
+A session that rules may concern hands out GuardedRows in place of its RowTransaction. Through them, hidden rows are
+missing, hidden columns are HIDDEN, changes are checked, and the keys and records below the rows are refused.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, NoReturn, cast
+
+from phantomdb.core._ext.rows.row_changes import set_checks
+from phantomdb.core.access.guard import Guard, Guarded
+from phantomdb.core.access.rights import Rights, rights_of
+from phantomdb.core.catalog.dependencies import index_columns_of
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.query import plan
+from phantomdb.core.query.changes.policies import RowChecks
+from phantomdb.core.query.errors import (
+    CheckOptionViolation, ForeignKeyViolation, InsufficientPrivilege, IntegrityViolation, QueryError,
+)
+from phantomdb.core.query.planning.facts import CONTEXT, SUBQUERY, facts
+from phantomdb.core.tables.rows import DEFAULT, HIDDEN, PendingChecks, RowTransaction
+from phantomdb.core.tables.writer import TableWriter
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.row_writer import Unfinished
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.tables.index_layout import Row
+    from phantomdb.core.tables.layout import TableLayout
+    from phantomdb.core.tables.rules import TableRules
+
+
+class RowTest:
+    """The policies of a table for the old or new rows of one command, compiled for one role."""
+
+    def __init__(self, guard: Guard, table: Table, command: str, is_of_new_row: bool) -> None:
+        self._what = command, is_of_new_row
+        self.guarded: Guarded[tuple[plan.PolicyCheck, ...]] = guard.finished(tuple(guard.checks(
+            table, command, () if command in ("select", "insert") else ("select",), is_of_new_row=is_of_new_row)))
+        self._checks = RowChecks(table.name, self.guarded.statement,
+                                 {column.id: position for position, column in enumerate(table.columns)})
+        self.needs_rows = any(facts(check.condition).traits & (CONTEXT | SUBQUERY) for check in self.guarded.statement)
+
+    def failed(self, session: SessionState, rows: RowTransaction | None, row: Sequence[Any]) -> str | None:
+        """The message of the policy that the row fails. `rows`: what subqueries read, if it `needs_rows`."""
+        if not self.needs_rows:
+            return self._checks.failed(self.guarded.parameters(session, ()), None, *self._what, row)
+        assert rows is not None
+        with session.context(rows):
+            return self._checks.failed(self.guarded.parameters(session, ()), partial(session.query_unguarded, rows),
+                                       *self._what, row)
+
+
+def row_test(session: SessionState, catalog: Catalog, table: Table, command: str, is_of_new_row: bool = False
+             ) -> RowTest | None:
+    """None: no policies apply. Raises the errors of Guard."""
+    rights = rights_of(catalog, session.role)
+    if not rights.has_policies(table):
+        return None
+    key = table.id, command, is_of_new_row, session.scope[3]
+    test: RowTest | None = rights.cache.get(key)
+    if test is None:
+        test = rights.cache[key] = RowTest(Guard(rights, catalog, session.scope[3]), table, command, is_of_new_row)
+    return test
+
+
+def masking(rights: Rights, table: Table, then: Table | None = None) -> Callable[[Row], Row] | None:
+    """The function that puts HIDDEN into a row; None: the role reads all columns. `then`: the definition that the row
+    has, if it is an earlier one."""
+    are_hidden = [not rights.may("select", table, column.id) for column in (then or table).columns]
+    return None if not any(are_hidden) else lambda row: cast("Row", tuple([
+        HIDDEN if is_hidden else value for is_hidden, value in zip(are_hidden, row, strict=True)]))
+
+
+def hide_values(error: QueryError, rights: Rights, catalog: Catalog) -> None:
+    """Removes the values of a row from the error of a constraint, unless the role may read all of its table."""
+    if error.detail and isinstance(error, IntegrityViolation | CheckOptionViolation):
+        tables = [item for item in catalog.objects.values() if isinstance(item, Table) and item.name == error.table]
+        if isinstance(error, ForeignKeyViolation) and "still referenced" in error.detail:
+            tables = [catalog.table(key.target) for table in tables for key in table.foreign_keys
+                      if key.name == error.constraint]
+        if not tables or not all(map(rights.sees_all, tables)):
+            error.detail = None
+
+
+class GuardedRows(RowTransaction):
+    """The rows of a transaction as its session's role may use them. All state is that of `unguarded`."""
+
+    __slots__ = ("_masks", "_unguarded", "session")
+    _masks: dict[int, Callable[[Row], Row] | None]
+    _unguarded: RowTransaction
+    session: SessionState
+
+    def __init__(self, session: SessionState, rows: RowTransaction) -> None:
+        for name, value in (("session", session), ("_unguarded", rows), ("_masks", {})):
+            object.__setattr__(self, name, value)
+
+    def __getattr__(self, name: str) -> Any:
+        if name == "space":
+            self._refuse()
+        return getattr(self._unguarded, name)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        setattr(self._unguarded, name, value)
+
+    def _refuse(self) -> NoReturn:
+        raise InsufficientPrivilege(f'permission denied: role "{self.session.role}" may not use the keys and records '
+                                    "of tables")
+
+    @property
+    def unguarded(self) -> RowTransaction:
+        return self._unguarded
+
+    @property
+    def pending(self) -> PendingChecks:
+        return self._unguarded.pending
+
+    @property
+    def rights(self) -> Rights:
+        return rights_of(self._unguarded.catalog, self.session.role)
+
+    def sees_all(self, table: Table) -> bool:
+        return self.rights.sees_all(table)
+
+    def failed(self, table: Table, command: str, row: Sequence[Any], *, is_new: bool = False) -> str | None:
+        """The message of the policy that a whole row fails."""
+        test = row_test(self.session, self.catalog, table, command, is_new)
+        if test is None:
+            return None
+        if command != "select":
+            self._unguarded.fence_all(test.guarded.used, writes=True)
+        return test.failed(self.session, self._unguarded, row)
+
+    def mask(self, table: Table) -> Callable[[Row], Row] | None:
+        """As masking(). InsufficientPrivilege: the role may read nothing of the table."""
+        if table.id not in self._masks:
+            rights = self.rights
+            rights.require_use(table)
+            rights.require("select", table, ())
+            self._masks[table.id] = masking(rights, table)
+        return self._masks[table.id]
+
+    def shown(self, table: Table, row: Row | None, command: str = "select") -> Row | None:
+        """A whole row as the role sees it; None: it is hidden, or is not for `command`."""
+        mask = self.mask(table)
+        if row is None or self.failed(table, command, row) is not None:
+            return None
+        return row if mask is None else mask(row)
+
+    def get(self, layout: TableLayout, row_key: bytes) -> Row | None:
+        return self.shown(layout.table, self._unguarded.get(layout, row_key))
+
+    def scan(self, layout: TableLayout, start: bytes | None = None, stop: bytes | None = None, *,
+             reverse: bool = False) -> Iterator[tuple[bytes, Row]]:
+        self.mask(layout.table)
+        return ((key, shown) for key, row in self._unguarded.scan(layout, start, stop, reverse=reverse)
+                if (shown := self.shown(layout.table, row)) is not None)
+
+    def clear(self, layout: TableLayout) -> None:
+        self.rights.require_use(layout.table)
+        self.rights.require("truncate", layout.table)
+        self._unguarded.clear(layout)
+
+    def delete_ranges(self, ranges: Iterable[tuple[bytes, bytes]]) -> None:
+        self._refuse()
+
+    def writer_class(self) -> Callable[..., Any]:
+        return GuardedWriter
+
+
+class GuardedWriter(TableWriter):
+    """Takes and gives rows as GuardedRows show them. A change of a row that is there reads it, like an UPDATE with a
+    WHERE: so it takes SELECT, and the new row must be visible. A row that it may not change is left as it is."""
+
+    def __init__(self, rules: TableRules, rows: GuardedRows, unfinished: Unfinished) -> None:
+        self._guarded, self._table, self._rights = rows, rules.table, rows.rights
+        self._rights.require_use(rules.table)
+        rows.session.require_writing("change rows")
+        super().__init__(rules, rows.unguarded, unfinished)
+        rows.fence_all(self._rights.role_ids, writes=True)
+        self._mask = masking(self._rights, rules.table)
+
+    def insert(self, values: Sequence[object]) -> Row | None:
+        table = self._table
+        given = [column.id for column, value in zip(table.columns, values, strict=True) if value is not DEFAULT]
+        self._rights.require("insert", table, given)
+        self._rights.require_sequences(table, given)
+        return self._checked(super().insert, values)
+
+    def update(self, row_key: bytes, old: Row, values: Sequence[object]) -> Row | None:
+        columns = self._table.columns
+        changed = [position for position, value in enumerate(values) if value is not old[position]]
+        self._rights.require("update", self._table, [columns[position].id for position in changed
+                                                     if columns[position].generated is None])
+        if self._stored(row_key, "update") is None:
+            return None
+        return self._checked(super().update, row_key, old, values)
+
+    def delete(self, row_key: bytes) -> bool:
+        self._rights.require("delete", self._table)
+        return self._stored(row_key, "delete") is not None and super().delete(row_key)
+
+    def holder(self, index: int, values: Sequence[object]) -> bytes | None:
+        table, rows = self._table, self._guarded
+        self._rights.require("update", table, ())
+        self._rights.require("select", table, table.primary_key if index == table.id else index_columns_of(
+            self.layout.index(index).index))
+        row_key = super().holder(index, values)
+        row = None if row_key is None else rows.unguarded.get(self.layout, row_key)
+        if row is not None and (message := rows.failed(table, "update", row)) is not None:
+            raise InsufficientPrivilege(message, table=table.name)
+        return row_key
+
+    def _stored(self, row_key: bytes, command: str) -> Row | None:
+        return self._guarded.shown(self._table, self._guarded.unguarded.get(self.layout, row_key), command)
+
+    def _checked(self, change: Callable[..., Row | None], *arguments: object) -> Row | None:
+        """The policies are checked for this row alone, not for those that its foreign keys change."""
+        set_checks(self, ((None, self._require),) if self._rights.has_policies(self._table) else ())
+        try:
+            row = change(*arguments)
+        except QueryError as error:
+            hide_values(error, self._rights, self._guarded.catalog)
+            raise
+        finally:
+            set_checks(self, ())
+        return row if row is None or self._mask is None else self._mask(row)
+
+    def _require(self, command: str, is_new: bool, row: Sequence[Any]) -> None:
+        if (message := self._guarded.failed(self._table, command, row, is_new=is_new)) is not None:
+            raise InsufficientPrivilege(message, table=self._table.name)

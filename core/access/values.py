@@ -1,0 +1,135 @@
+"""The parts of a guarded plan that are computed before it runs, and become its first parameters.
+
+    owner = current_setting('request.jwt.claims')::jsonb ->> 'sub'      owner = $1      once for a session's settings
+    day > ?::date - 7                                                   day > $2        once for each run
+
+The first kind lets the users of a role share a plan, with an index over `owner`. The second kind lets a comparison pass
+a barrier (planning/barriers.py): left in the plan, it would fail only if a row reached it, and so tell of that row.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from typing import TYPE_CHECKING, Any, TypeVar, cast
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.query import context, plan
+from phantomdb.core.query.changes.programs import over_row
+from phantomdb.core.query.functions.registry import Volatility, volatility_of
+from phantomdb.core.query.planning.barriers import compares_only, is_safe_operand
+from phantomdb.core.query.planning.facts import CONTEXT, ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.query.planning.optimizer import conjunction, conjuncts
+from phantomdb.core.query.planning.rewrite import substitute, transform, walk
+from phantomdb.core.query.rows.evaluate import is_immutable_cast
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.session_state import SessionState
+
+T = TypeVar("T")
+Row = tuple[Any, ...]
+_OF_THE_USER = frozenset({"current_user", "user", "current_role", "session_user"})
+_NO_TABLE = plan.Values((), ((),))
+
+
+class Lifter:
+    """Collects expressions. Each leaves a parameter with a negative index, until numbered() makes room for them."""
+
+    def __init__(self) -> None:
+        self.expressions: list[plan.Expression] = []
+
+    def _lifted(self, expression: plan.Expression) -> plan.Parameter:
+        if expression not in self.expressions:
+            self.expressions.append(expression)
+        return plan.Parameter(expression.type, -1 - self.expressions.index(expression))
+
+    def without_settings(self, condition: plan.Expression) -> plan.Expression:
+        """Lifts what depends on the user and the program's own settings alone. A CASE that stays keeps its branches,
+        which it may protect from errors."""
+        def lifted(part: plan.Expression, _is_inside: bool) -> plan.Expression | None:
+            if facts(part).traits & CONTEXT and all(map(_is_of_session, walk(part))):
+                return self._lifted(part)
+            return part if isinstance(part, plan.Case) else None
+
+        return substitute(transform(condition, _without_select), lifted)
+
+    def without_operands(self, tree: T, late: Collection[int]) -> T:
+        """Lifts the operands that keep conditions from being leakproof, if they are the same for all rows. `late`: the
+        parameters that have no value before the statement runs."""
+        def is_fixed(part: plan.Expression) -> bool:
+            return not facts(part).columns and not facts(part).traits & (SUBQUERY | VOLATILE | ROUTINE) and not any(
+                isinstance(inner, plan.Parameter) and inner.index in late for inner in walk(part))
+
+        def lifted(part: plan.Expression, _is_inside: bool) -> plan.Expression | None:
+            return part if is_safe_operand(part) else self._lifted(part) if is_fixed(part) else None
+
+        def changed(node: Any) -> Any:
+            if not isinstance(node, plan.Filter | plan.Join) or node.condition is None:
+                return node
+            before = conjuncts(node.condition)
+            after = [substitute(part, lifted) if compares_only(
+                part, lambda operand: is_safe_operand(operand) or is_fixed(operand)) else part for part in before]
+            return node if after == before else replace(node, condition=conjunction(after))
+
+        return transform(tree, changed)
+
+    def numbered(self, tree: T) -> T:
+        """`tree` with the lifted expressions as its first parameters, and its own after them."""
+        count = len(self.expressions)
+        if not count:
+            return tree
+        tree = transform(tree, lambda part: part if not isinstance(part, plan.Parameter) else replace(
+            part, index=part.index + count if part.index >= 0 else -1 - part.index))
+        if isinstance(tree, plan.Steps):
+            return cast("T", replace(tree, before=tuple([
+                step if step.parameter is None else replace(step, parameter=step.parameter + count)
+                for step in tree.before])))
+        return tree
+
+
+def _without_select(part: Any) -> Any:
+    """(SELECT auth.uid()) is how PostgreSQL's users have a value computed once."""
+    if isinstance(part, plan.Subquery) and part.kind is plan.SubqueryKind.SCALAR and isinstance(
+            select := part.plan, plan.Project) and select.input == _NO_TABLE and len(select.items) == 1 and (
+            all(map(_is_of_session, walk(value := select.items[0].expression))) and value.type == part.type):
+        return value
+    return part
+
+
+def _is_of_session(part: object) -> bool:
+    match part:
+        case plan.Call(name="current_setting", arguments=(plan.Literal(value=str() as name), *_)):
+            return "." in name                               # others may follow the transaction
+        case plan.Call():
+            return part.name in _OF_THE_USER or volatility_of(part.name, part.arguments) is Volatility.IMMUTABLE
+        case plan.Cast():
+            return is_immutable_cast(part.argument.type, part.type)
+    return isinstance(part, plan.Literal | plan.Case | plan.Field)
+
+
+class SessionValues:
+    """Values that are computed once for a session's settings, and kept there."""
+
+    def __init__(self, expressions: Sequence[plan.Expression]) -> None:
+        self._compiled = [over_row(expression) for expression in expressions]
+
+    def of(self, session: SessionState) -> Row:
+        values = session.policy_values.get(self)
+        if values is None:
+            with context.use(session.context_without_rows()):
+                values = session.policy_values[self] = tuple([evaluate(()) for evaluate in self._compiled])
+        return values
+
+
+def run_values(expressions: Sequence[plan.Expression]) -> Callable[[SessionState, Row], Row]:
+    """The function that puts the values of `expressions` before the parameters that they are computed from."""
+    compiled = [over_row(expression) for expression in expressions]
+
+    def computed(_session: SessionState, parameters: Row) -> Row:
+        return (*[evaluate(parameters) for evaluate in compiled], *parameters)
+
+    def in_context(session: SessionState, parameters: Row) -> Row:
+        if session.cancellation is not None:                 # a statement is running, and has its context
+            return computed(session, parameters)
+        with context.use(session.context_without_rows()):
+            return computed(session, parameters)
+
+    return in_context if any(facts(expression).traits & CONTEXT for expression in expressions) else computed

@@ -1,0 +1,83 @@
+"""Barriers: what keeps a query's conditions from the rows that a policy or a view hides.
+
+    Filter(title::integer = 1)             may fail, and its message would quote a hidden title: it stays above
+      barrier
+        Filter(owner = $1 AND id = 7)      the policy, and a comparison that tells nothing: it passes, for its index
+          Scan
+
+A barrier is a Limit that limits nothing, so whatever does not know of barriers moves no condition through it.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from phantomdb.core.query import plan
+from phantomdb.core.query.planning.facts import facts
+from phantomdb.core.values import BIGINT, Kind
+
+_CONNECTIVES = frozenset({"and", "or", "not"})
+_COMPARISONS = frozenset({"=", "<>", "<", "<=", ">", ">=", "in", "between", "is null", "is not null", "= any", "<> all",
+                          "is distinct from", "is not distinct from"})
+_ZERO = plan.Literal(BIGINT, 0)
+
+
+def barrier(node: plan.Node) -> plan.Limit:
+    return plan.Limit(node, None, _ZERO, is_barrier=True)
+
+
+def is_leakproof(condition: plan.Expression) -> bool:
+    """Whether it can neither fail nor have an effect, whatever the row."""
+    return compares_only(condition, is_safe_operand)
+
+
+def compares_only(condition: plan.Expression, is_allowed: Callable[[plan.Expression], bool]) -> bool:
+    """Whether the condition consists of comparisons between allowed operands. Those of numerics do not count: DuckDB
+    brings them to one scale, which may overflow."""
+    waiting = [condition]
+    while waiting:
+        part = waiting.pop()
+        if isinstance(part, plan.Call) and part.name in _CONNECTIVES:
+            waiting += part.arguments
+            continue
+        operands = part.arguments if isinstance(part, plan.Call) and part.name in _COMPARISONS else (part,)
+        if not all(is_allowed(operand) and (operand.type.element or operand.type).kind is not Kind.DECIMAL
+                   for operand in operands):
+            return False
+    return True
+
+
+def is_safe_operand(operand: plan.Expression) -> bool:
+    """Whether it is a value as it stands, or one converted to a type that has all such values."""
+    while isinstance(operand, plan.Cast):
+        source, target = operand.argument.type, operand.type
+        if source.kind is not target.kind or not (
+                (source.kind is Kind.INT and source.bits <= target.bits) or (source.kind is Kind.TEXT and (
+                    target.length is None and target.enumeration is None and not target.form))):
+            return False
+        operand = operand.argument
+    if isinstance(operand, plan.Field):
+        operand = operand.document
+    return isinstance(operand, plan.Column | plan.Literal | plan.Parameter)
+
+
+def passing(node: plan.Limit) -> Callable[[plan.Expression], bool]:
+    """The test whether a condition may move below the barrier. It may not read a column that is computed there, since
+    DuckDB would put the computation into it."""
+    computed = facts(node.input).created - _stored(node.input)
+    return lambda condition: computed.isdisjoint(facts(condition).columns) and is_leakproof(condition)
+
+
+def _stored(node: plan.Node) -> set[int]:
+    """The output columns that are as a table has them."""
+    match node:
+        case plan.Scan() | plan.RowsByKey():
+            return {item.column.id for item in node.columns}
+        case plan.Filter() | plan.Sort() | plan.Limit():
+            return _stored(node.input)
+        case plan.Join():
+            return _stored(node.left) | _stored(node.right)
+        case plan.Project():
+            below = _stored(node.input)
+            return {item.column.id for item in node.items
+                    if is_safe_operand(item.expression) and facts(item.expression).columns <= below}
+    return set()

@@ -1,0 +1,143 @@
+"""GRANT and REVOKE on objects, and ALTER DEFAULT PRIVILEGES."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+
+from phantomdb.core.access.grants import PRIVILEGES, class_of, with_default_grants, with_grants
+from phantomdb.core.access.rights import column_ids
+from phantomdb.core.access.roles import ADMINS
+from phantomdb.core.catalog.objects import DefaultGrant, Grant, Securable, Sequence, Table, View
+from phantomdb.core.query.errors import (
+    FeatureNotSupported, InvalidGrantOperation, SyntaxFailure, UndefinedColumn, UndefinedSchema, WrongObjectType,
+)
+from phantomdb.frontends.sql.access.roles import add, grantees
+from phantomdb.frontends.sql.definitions_alterations import find
+from phantomdb.frontends.sql.definitions_domains import find_domain
+from phantomdb.frontends.sql.definitions_enumerations import find_any_type
+from phantomdb.frontends.sql.definitions_nodes import QualifiedName, options
+from phantomdb.frontends.sql.definitions_steps import Work
+from phantomdb.frontends.sql.parse import Node, names_of, text_of
+from phantomdb.frontends.sql.routines.definitions import KINDS, existing_function
+
+_CLASSES = {"OBJECT_TABLE": "table", "OBJECT_SEQUENCE": "sequence", "OBJECT_SCHEMA": "schema",
+            "OBJECT_DATABASE": "database", **dict.fromkeys(KINDS, "function")}
+_FOR_DEFINITIONS = ("OBJECT_TYPE", "OBJECT_DOMAIN", "OBJECT_LANGUAGE")
+_KNOWN = {privilege for privileges in PRIVILEGES.values() for privilege in privileges}
+
+
+def bind_grant(work: Work, node: Node) -> None:
+    """GrantStmt."""
+    is_grant = "is_grant" in node
+    work.definition.tag = "GRANT" if is_grant else "REVOKE"
+    if node["objtype"] in _FOR_DEFINITIONS:
+        for item in node["objects"] if node["objtype"] != "OBJECT_LANGUAGE" else ():
+            path = names_of(item["List"]["items"])
+            if work.names.domain(path) is None:
+                (find_any_type if node["objtype"] == "OBJECT_TYPE" else find_domain)(work, path)
+    roles = _roles(work, node)
+    for item in _objects(work, node) if node["objtype"] not in _FOR_DEFINITIONS else ():
+        privileges = list(_privileges(work, node, class_of(item), item))
+        add(work, partial(with_grants, number=item.id, are_granted=is_grant,
+                          grants=[Grant(role, *privilege) for role in roles for privilege in privileges]))
+        if is_grant and roles and isinstance(item, Table | View):
+            _warn_of_hidden_rows(work, item)
+
+
+def bind_default_privileges(work: Work, node: Node) -> None:
+    """AlterDefaultPrivilegesStmt. FOR ROLE makes no difference, since all objects have one owner."""
+    work.definition.tag = "ALTER DEFAULT PRIVILEGES"
+    action, chosen = node["action"], options(node.get("options", ()))
+    roles = _roles(work, action)
+    if action["objtype"] in _FOR_DEFINITIONS:
+        return
+    kind, schemas = _CLASSES[action["objtype"]], [0]
+    if "schemas" in chosen:
+        if kind == "schema":
+            raise InvalidGrantOperation("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
+        schemas = [work.names.schema(name).id for name in names_of(chosen["schemas"]["arg"]["List"]["items"])]
+    add(work, partial(with_default_grants, database=work.names.database.id, are_granted="is_grant" in action, defaults=[
+        DefaultGrant(kind, Grant(role, *privilege), schema) for schema in schemas for role in roles
+        for privilege in _privileges(work, action, kind, None)]))
+
+
+def _roles(work: Work, node: Node) -> list[str]:
+    """The roles whose grants change."""
+    kind, roles = node["objtype"], grantees(work, node["grantees"])
+    if kind in _FOR_DEFINITIONS:
+        work.notice(f"privileges on a {kind.removeprefix('OBJECT_').lower()} have no effect here: they are for "
+                    "definitions, which only the admin changes")
+    elif kind not in _CLASSES:
+        raise FeatureNotSupported(f"privileges on {kind.removeprefix('OBJECT_').replace('_', ' ')} are not supported")
+    if "grant_option" in node and "is_grant" in node:
+        raise FeatureNotSupported("WITH GRANT OPTION is not supported: only the role admin grants")
+    return [] if "grant_option" in node else [role for role in roles if role not in ADMINS]
+
+
+def _objects(work: Work, node: Node) -> Iterator[Securable]:
+    kind, names, catalog = node["objtype"], work.names, work.names.catalog
+    for item in node["objects"]:
+        if node["targtype"] == "ACL_TARGET_ALL_IN_SCHEMA":
+            schema = names.schema(text_of(item)).id
+            if kind in KINDS:
+                yield from (function for function in catalog.functions(schema)
+                            if kind == "OBJECT_ROUTINE" or function.is_procedure is (kind == "OBJECT_PROCEDURE"))
+            else:
+                yield from (relation for relation in catalog.relations(schema)
+                            if isinstance(relation, Sequence) is (kind == "OBJECT_SEQUENCE"))
+        elif kind in KINDS:
+            yield existing_function(work, item["ObjectWithArgs"], kind)
+        elif kind == "OBJECT_SCHEMA":
+            yield names.schema(text_of(item))
+        elif kind == "OBJECT_DATABASE":
+            if (database := catalog.database(text_of(item))) is None:
+                raise UndefinedSchema(f'database "{text_of(item)}" does not exist')
+            yield database
+        else:
+            relation = find(work, QualifiedName.of(item["RangeVar"]), False)
+            assert relation is not None
+            if kind == "OBJECT_SEQUENCE" and not isinstance(relation, Sequence):
+                raise WrongObjectType(f'"{relation.name}" is not a sequence', table=relation.name)
+            yield relation
+
+
+def _privileges(work: Work, node: Node, kind: str, item: Securable | None) -> Iterator[tuple[str, int]]:
+    """(privilege, column or 0) of each that the statement names."""
+    for named in [entry["AccessPriv"] for entry in node.get("privileges", ())] or [{}]:
+        privilege = named.get("priv_name", "")
+        privilege = "temporary" if privilege == "temp" else privilege
+        allowed = PRIVILEGES["column" if "cols" in named else kind]
+        if privilege and privilege not in _KNOWN:
+            raise SyntaxFailure(f'unrecognized privilege type "{privilege}"')
+        if privilege and privilege not in allowed:
+            if kind == "sequence" and privilege in PRIVILEGES[_CLASSES[node["objtype"]]] and item is not None:
+                work.notice(f'sequence "{item.name}" only supports USAGE, SELECT, and UPDATE privileges')
+                continue
+            raise InvalidGrantOperation(f"invalid privilege type {privilege.upper()} for "
+                                        f"{'column' if 'cols' in named else kind}")
+        for column in [_column(item, name) for name in names_of(named["cols"])] if "cols" in named else [0]:
+            yield from ((one, column) for one in ([privilege] if privilege else allowed))
+
+
+def _column(item: Securable | None, name: str) -> int:
+    if not isinstance(item, Table | View):
+        raise InvalidGrantOperation("column privileges are only valid for relations")
+    if isinstance(item, Table) and item.is_flexible:
+        raise FeatureNotSupported(f'privileges on the fields of collection "{item.name}" are not supported; grant a '
+                                  "view that has those fields", table=item.name)
+    names = item.column_names if isinstance(item, View) else [column.name for column in item.columns]
+    if name not in names:
+        raise UndefinedColumn(f'column "{name}" of relation "{item.name}" does not exist', table=item.name, column=name)
+    return column_ids(item)[names.index(name)]
+
+
+def _warn_of_hidden_rows(work: Work, item: Table | View) -> None:
+    view = item if isinstance(item, View) else item.materialized
+    if view is None or view.is_invoker:
+        return
+    catalog = work.names.catalog
+    below = sorted(table.name for relation in view.depends_on for number in catalog.tables_below(relation)
+                   if (table := catalog.table(number)).has_row_security)
+    if below:
+        work.notice(f'"{item.name}" shows the rows that the policies of "{below[0]}" hide, since it reads as the owner'
+                    + ("; ALTER VIEW ... SET (security_invoker) applies them" if item is view else ""))

@@ -1,0 +1,129 @@
+"""CREATE, ALTER and DROP POLICY."""
+from __future__ import annotations
+
+from typing import Any
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog import names as catalog_names
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Policy, StoredExpression, Table
+from phantomdb.core.catalog.policies import conditions_of, without_policies
+from phantomdb.core.query import plan
+from phantomdb.core.query.builder import Builder
+from phantomdb.core.query.errors import DuplicateObject, SyntaxFailure, UndefinedObject, WrongObjectType
+from phantomdb.core.query.planning.facts import ROUTINE, facts
+from phantomdb.core.query.planning.rewrite import transform, walk
+from phantomdb.core.roles import PUBLIC
+from phantomdb.frontends.sql.access.roles import add, grantees
+from phantomdb.frontends.sql.clauses import Clause
+from phantomdb.frontends.sql.definitions_alterations import find
+from phantomdb.frontends.sql.definitions_nodes import QualifiedName, Written
+from phantomdb.frontends.sql.definitions_steps import Work
+from phantomdb.frontends.sql.expressions import ExpressionBinder
+from phantomdb.frontends.sql.from_clause import FromBinder
+from phantomdb.frontends.sql.names import Names
+from phantomdb.frontends.sql.parse import Node, names_of
+from phantomdb.frontends.sql.queries import QueryBinder
+from phantomdb.frontends.sql.routines.inlining import inlined
+
+_POLICY = Clause("policy expressions")
+_OF_SUBQUERIES = 1 << 24                 # added to the numbers of their columns, so that none is the id of a stored one
+
+
+def bind_create_policy(work: Work, node: Node) -> None:
+    table = _table(work, QualifiedName.of(node["table"]))
+    name = _free_name(table, node["policy_name"])
+    policy = _with_clauses(work, table, Policy(name, node["cmd_name"], (), is_restrictive="permissive" not in node),
+                           node)
+    add(work, lambda catalog: catalog.with_object(replace(table, policies=(*table.policies, policy))))
+
+
+def bind_alter_policy(work: Work, node: Node) -> None:
+    table = _table(work, QualifiedName.of(node["table"]))
+    policy = _policy(table, node["policy_name"])
+    _replace(work, table, policy, _with_clauses(work, table, policy, node))
+
+
+def bind_rename_policy(work: Work, node: Node) -> None:
+    table = _table(work, QualifiedName.of(node["relation"]))
+    policy = _policy(table, node["subname"])
+    _replace(work, table, policy, replace(policy, name=_free_name(table, node["newname"])))
+
+
+def bind_drop_policy(work: Work, node: Node) -> None:
+    *path, name = names_of(node["objects"][0]["List"]["items"])
+    table = find(work, QualifiedName.joined(path), "missing_ok" in node)
+    if table is None:
+        return
+    if "missing_ok" in node and not (isinstance(table, Table) and any(item.name == name for item in table.policies)):
+        work.notice(f'policy "{name}" for relation "{table.name}" does not exist, skipping')
+        return
+    table = _table(work, QualifiedName.joined(path))
+    dropped = [(table, _policy(table, name))]
+    add(work, lambda catalog: without_policies(catalog, dropped))
+
+
+def _table(work: Work, name: QualifiedName) -> Table:
+    table = find(work, name, False)
+    if not isinstance(table, Table) or table.materialized is not None:
+        raise WrongObjectType(f'"{name.name}" is not a table', position=name.position, table=name.name)
+    return table
+
+
+def _free_name(table: Table, name: str) -> str:
+    if any(policy.name == name for policy in table.policies):
+        raise DuplicateObject(f'policy "{name}" for table "{table.name}" already exists', table=table.name)
+    return catalog_names.checked(name)
+
+
+def _policy(table: Table, name: str) -> Policy:
+    policy = next((policy for policy in table.policies if policy.name == name), None)
+    if policy is None:
+        raise UndefinedObject(f'policy "{name}" for table "{table.name}" does not exist', table=table.name)
+    return policy
+
+
+def _replace(work: Work, table: Table, old: Policy, new: Policy) -> None:
+    def change(catalog: Catalog) -> Catalog:
+        return catalog.with_object(replace(table, policies=tuple([new if item is old else item
+                                                                  for item in table.policies])))
+
+    add(work, change)
+
+
+def _with_clauses(work: Work, table: Table, policy: Policy, node: Node) -> Policy:
+    """TO, USING and WITH CHECK."""
+    if "with_check" in node and policy.command in ("select", "delete"):
+        raise SyntaxFailure("WITH CHECK cannot be applied to SELECT or DELETE")
+    if "qual" in node and policy.command == "insert":
+        raise SyntaxFailure("only WITH CHECK expression allowed for INSERT")
+    if "roles" in node:
+        roles = grantees(work, node["roles"])
+        policy = replace(policy, roles=(PUBLIC,) if PUBLIC in roles else tuple(roles))
+    if "qual" in node:
+        policy = replace(policy, using=_condition(work, table, node["qual"], "USING"))
+    if "with_check" in node:
+        policy = replace(policy, check=_condition(work, table, node["with_check"], "CHECK"))
+    return replace(policy, depends_on=tuple(sorted({
+        part.table if isinstance(part, plan.Scan) else part.view for stored in conditions_of(policy)
+        for part in walk(stored.bound) if isinstance(part, plan.Scan | plan.ViewScan)})))
+
+
+def _condition(work: Work, table: Table, node: Node, word: str) -> StoredExpression:
+    """The fields of collections have no known types here: a policy holds for documents of any shape."""
+    names = Names(work.names.catalog, work.names.database.name, work.names.search_path)
+    names.keeps_views = True
+    queries = QueryBinder(Builder(), names)
+    own = FromBinder(queries, None).stored(table, table.name)
+    assert isinstance(own.plan, plan.Scan)
+    stored = {item.column.id: item.stored for item in own.plan.columns}
+
+    def numbered(part: Any) -> Any:
+        is_column = isinstance(part, plan.Column)
+        return replace(part, id=stored.get(part.id, part.id + _OF_SUBQUERIES)) if is_column else part
+
+    bound = transform(ExpressionBinder(queries, own.scope, _POLICY).condition(node, "POLICY"), numbered)
+    text = Written.in_parentheses_after(work.statement, node, word).text
+    if facts(bound).traits & ROUTINE:
+        return StoredExpression(text, inlined(queries, bound, only_values=True), bound)
+    return StoredExpression(text, bound)
