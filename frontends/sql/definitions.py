@@ -61,7 +61,7 @@ from phantomdb.frontends.sql.definitions_tables import bind_create_as, bind_crea
 from phantomdb.frontends.sql.definitions_views import bind_create_view
 from phantomdb.frontends.sql.names import Names, require_populated
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
-from phantomdb.frontends.sql.parse import Node, Statement, names_of, text_of
+from phantomdb.frontends.sql.parse import Node, Statement, names_of, text_of, part
 from phantomdb.frontends.sql.partitions import statements as partitions
 from phantomdb.frontends.sql.queries import QueryBinder
 from phantomdb.frontends.sql.routines.definitions import (
@@ -155,7 +155,7 @@ class DefinitionBinder:
     def bind(self, statement: Statement) -> Definition:
         """Raises SyntaxFailure, FeatureNotSupported and the errors of unknown names. The steps raise what is wrong with
         the definition itself."""
-        kind = statement.kind
+        kind, node = part(statement.node)
         word = next(filterfalse(_BETWEEN.__contains__, map(str.upper, islice(statement.words(), 1, None))), "")
         tag = f"{statement.word} {'COLLECTION' if statement.is_collection else word}"
         bind = _of_access(node.get("removeType") or node.get("renameType"), kind) or _BINDERS.get(kind)

@@ -16,7 +16,6 @@ from phantomdb.core.query.functions.registry import FunctionKind
 from phantomdb.core.query.planning.facts import ROUTINE, facts
 from phantomdb.core.query.planning.rewrite import outputs, renumbered, transform
 from phantomdb.core.roles import Role
-from phantomdb.core.values import BIGINT, BYTES, DOUBLE, Kind
 from phantomdb.core.values import BIGINT, BYTES, DOUBLE, OID, Kind
 from phantomdb.frontends.sql import clauses as c
 from phantomdb.frontends.sql import catalog_types, collections, record_sets

@@ -58,7 +58,8 @@ def test_new_documents_are_checked(db: Any, name: str) -> None:
                    lambda: mine.replace_one({"_id": 1}, {"owner": "bob"}),
                    lambda: mine.bulk_write([UpdateOne({}, {"$set": {"owner": "bob"}})]),
                    lambda: mine.aggregate([{"$set": {"owner": "bob"}}, {"$merge": name}]),
-                   lambda: mine.aggregate([{"$out": name}]), mine.drop, lambda: mine.create_index([("owner", 1), ("title", 1)]),
+                   lambda: mine.aggregate([{"$out": name}]), mine.drop,
+                   lambda: mine.create_index([("owner", 1), ("title", 1)]),
                    lambda: user(db)["new"].insert_one({})):
         with pytest.raises((InsufficientPrivilege, PyMongoError), match=r"row-level security|permission denied"):
             change()
