@@ -12,12 +12,12 @@ import threading
 from bisect import bisect_right
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.storage.feed import FeedCursor
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX, id_prefix, id_range
 from phantomdb.core.errors import PhantomError
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.feed import FeedCursor
     from phantomdb.core.storage.store import LocalStore
 
 COMMIT_BYTES = 128 << 20             # the memory for one commit from the feed; a larger one interrupts it
@@ -88,7 +88,7 @@ class ChangedKeys:
             if changes.until < newer and self._reaches(changes.until, row_count):
                 self._open(changes.until)
                 self._advance()
-            if changes.until < newer or (older < changes.since and self._rows.changed_since(older, *changes.range)):
+            if changes.until < newer or (older < changes.since and self._has_changed(changes, older)):
                 return None
             return set(changes.keys[bisect_right(changes.timestamps, older):bisect_right(changes.timestamps, newer)])
 
@@ -130,6 +130,7 @@ class ChangedKeys:
         now = snapshot.timestamp
         if self._feed is not None:
             try:
+                self._exclude_spread_tables(now)
                 now = self._read_feed(self._feed, now)
             except BaseException as error:
                 self._close_feed()
@@ -138,13 +139,28 @@ class ChangedKeys:
         for changes in self._tables.values():
             if changes.is_fed or changes.until >= now:
                 changes.until = max(changes.until, now)
-            elif changes.is_behind or self._rows.changed_since(changes.until, *changes.range):
+            elif changes.is_behind or self._has_changed(changes, changes.until):
                 changes.is_behind = True
             else:
                 changes.until, changes.is_fed = now, self._feed is not None
         snapshot, self._snapshot = self._snapshot or snapshot, snapshot
         if snapshot is not self._snapshot:
             snapshot.close()
+
+    def _has_changed(self, changes: _TableChanges, timestamp: int) -> bool:
+        try:
+            return self._rows.changed_since(timestamp, *changes.range)
+        except PhantomError:             # a group of the cluster does not answer; other tables must not suffer from it
+            self._store.check_usable()
+            return True
+
+    def _exclude_spread_tables(self, now: int) -> None:
+        """A cursor over this store's own log has no changes of rows that lie in groups."""
+        if self._store.engine.has_rules and isinstance(self._feed, FeedCursor):
+            from phantomdb.core.storage.spread.rules import Rules
+            rules = Rules(self._store.engine)
+            for prefix, changes in self._tables.items():
+                changes.is_fed = changes.is_fed and rules.of(int.from_bytes(prefix), now) is None
 
     def _read_feed(self, feed: FeedCursor, now: int) -> int:
         """Records the commits up to `now` at least, and returns how far it came."""
