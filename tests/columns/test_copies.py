@@ -15,7 +15,9 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.copies import changes, keeper
 from phantomdb.core.query.errors import NumericTooWide
+from phantomdb.core.tables.spreading import spread_tables
 from phantomdb.core.values import Kind
+from phantomdb.testing.local_groups import LocalGroups
 
 
 def tend(db: phantomdb.Database) -> None:
@@ -212,6 +214,15 @@ def test_values_that_a_column_cannot_hold(db: phantomdb.Database) -> None:
     assert by_copy(db, "SELECT max(d) FROM n") == [(datetime.date(2020, 1, 2),)]
 
 
+def test_products_that_need_more_than_64_bits(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE m (id int PRIMARY KEY, p numeric(15,2), r numeric(15,2)); INSERT INTO m VALUES (1, 1.5, 2)")
+    text, sql, large = "SELECT sum(p * r * r), max(p * r + 0.00001), '19/*for 15*/' FROM m", session_of(db), 10 ** 12
+    assert by_copy(db, text, sql) == [(6, Decimal("3.00001"), "19/*for 15*/")] and not db.queries.vector._wide
+    db.sql("INSERT INTO m VALUES (2, $1, 1000)", [large])
+    assert ask(db, text, sql) == [(large * 10 ** 6 + 6, large * 1000 + Decimal("0.00001"), "19/*for 15*/")]
+    assert db.queries.vector._wide
+
+
 def test_a_column_of_a_definition_that_was_rolled_back(db: phantomdb.Database) -> None:
     sql = session_of(db)
     for default, end in ((5, "ROLLBACK"), (7, "COMMIT")):
@@ -288,3 +299,24 @@ def test_a_dropped_table_leaves_no_file(db: phantomdb.Database, tmp_path: Path) 
     db.sql("DROP TABLE t")
     tend(db)
     assert not files_of(tmp_path / "db") and db.stats()["column_copy_bytes"] == 0
+
+
+# -------------------------------------------------------------------- spread tables
+
+def test_a_table_that_is_spread_while_it_has_a_copy(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE s (id int PRIMARY KEY, a int) PARTITION BY HASH (id)")
+    db.sql("INSERT INTO s SELECT i, 1 FROM generate_series(1, 200) AS g(i)")
+    text = "SELECT count(*), sum(a) FROM s"
+    assert by_copy(db, text) == [(200, 200)]
+    groups = LocalGroups(db.store, 2)
+    try:
+        spread_tables(db.queries.tables)
+        for number in (1, 2, 3):
+            db.sql("DELETE FROM s WHERE id = $1", [number])
+            db.sql("DELETE FROM t WHERE id = $1", [number])
+            assert by_copy(db, text) == [(200 - number, 200 - number)]
+            assert by_copy(db) == [(ROWS - number, ROWS - number)]
+            tend(db)
+        db.close()
+    finally:
+        groups.close()

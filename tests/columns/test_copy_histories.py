@@ -12,6 +12,7 @@ from typing import Any
 import pyarrow as pa
 import pytest
 from copied import ROWS, ask, by_copy, made, session_of
+from spread_everything import spread_everything
 
 import phantomdb
 from phantomdb.core.errors import PhantomError, RetryableConflict, SnapshotTooOld
@@ -61,6 +62,7 @@ class History:
     def attempt(self, text: str, sql: SqlSession | None = None, *, is_write: bool = True) -> None:
         """Conflicts and statements that do not fit the moment are part of a history."""
         sql = sql or self.random.choice(self.sessions)
+        print(self.sessions.index(sql), text)
         for other in self.sessions if is_write else ():      # one thread cannot wait for its own locks
             if other is not sql and other.session.in_transaction and other.session.run(takes_locks, writes=False):
                 with contextlib.suppress(RetryableConflict):
@@ -101,6 +103,7 @@ class History:
 
     def compare(self) -> None:
         sql, text = self.random.choice(self.sessions), self.random.choice(QUERIES)
+        print(self.sessions.index(sql), text)
         answers = []
         for executor in ("vector", "row"):
             sql.session.only_executor = executor
@@ -112,7 +115,8 @@ class History:
         text = "SELECT id, a FROM h"
         if not self.db.queries.tables.catalogs.as_of(0).table(self.db.queries.table_ids(["h"])[0]).indexes:
             rows = Counter(ask(self.db, text, session_of(self.db, "row")))       # with expiry they follow the clock
-            self.moments.append((self.db.stats()["newest_ts"], rows))
+            with self.db.transaction() as transaction:
+                self.moments.append((transaction.snapshot_timestamp, rows))
         for moment, rows in self.random.sample(self.moments[-4:], min(1, len(self.moments))):
             with contextlib.suppress(SnapshotTooOld):
                 assert Counter(ask(self.db, f"{text} AS OF SYSTEM TIME {moment}")) == rows
@@ -148,6 +152,7 @@ class History:
                    self.pass_time: 3, self.tend: 5, self.contend: 1, self.compact: 1, self.reopen: 1,
                    self.break_a_step: 1}
         for step in self.random.choices(list(weights), list(weights.values()), k=length):
+            print(step.__name__, end=': ')                   # shown if it fails
             step()
 
 
@@ -180,6 +185,13 @@ def test_any_history_gives_the_answers_of_the_row_executor(seed: int, tmp_path: 
     finally:
         history.db.close()
     assert ways[False] + ways[True] > 30
+
+
+@pytest.mark.usefixtures("eager")
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 20))])
+def test_the_same_for_a_spread_table(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    spread_everything(monkeypatch)
+    test_any_history_gives_the_answers_of_the_row_executor(seed, tmp_path, monkeypatch)
 
 
 def test_dashboards_beside_writers(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -205,6 +205,7 @@ cdef class ArrowReader:
     """Batches of the rows of a scan, or of a list of (key, record)."""
 
     cdef Scan scan
+    cdef object source               # a transaction's scan owns the range deletes that `scan` points to
     cdef list pairs                  # in place of a scan
     cdef Py_ssize_t pair_next
     cdef uint64_t secret[2]
@@ -252,6 +253,7 @@ cdef class ArrowReader:
         if type(scan) is list:
             self.pairs = scan
             return
+        self.source = scan
         self.scan = (<TransactionScan> scan).read_all() if isinstance(scan, TransactionScan) else scan
         if self.scan is None:
             raise TypeError("a reader needs a scan")

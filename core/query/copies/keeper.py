@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.vector.connections import DuckConnection
 
 FEWEST_ROWS = 2000                   # smaller tables are read from their rows in less time than a statement takes
+LARGE_ROWS = 50_000                  # ... unless they are joined with one of this size
 LEAST_MEMORY_BYTES = 64 << 20        # of query_memory_bytes; DuckDB needs as much to write and read its tables
 SCANS = 2                            # before a table gets a copy
 MOST_SCANS = 256

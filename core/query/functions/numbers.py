@@ -105,7 +105,8 @@ def _exact_form(symbol: str) -> DuckForm:
         if not 0 <= (result.scale or 0) <= 38 or any((type_.scale or 0) < 0 for type_ in types):
             return None
         if max(type_.precision or 0 for type_ in types) <= _SMALL_DIGITS < result.precision:
-            left = f"CAST({left} AS DECIMAL({_SMALL_DIGITS + 1},{types[0].scale or 0}))"
+            # the comment is for vector/narrowing.py
+            left = f"CAST({left} AS DECIMAL({_SMALL_DIGITS + 1}/*for {types[0].precision}*/,{types[0].scale or 0}))"
         return f"({left} {symbol} {right})"
     return form
 

@@ -24,10 +24,12 @@ from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import database_closed, note_exit
 from phantomdb.core.query import context, interruptible
 from phantomdb.core.query.cancellation import Cancellation
+from phantomdb.core.query.errors import InvalidTextRepresentation, NumericTooWide, NumericValueOutOfRange
 from phantomdb.core.query.plan import Query
 from phantomdb.core.query.vector.functions import StatementFunctions, VectorFunctions
 from phantomdb.core.query.vector.lower import Lowered, lower
 from phantomdb.core.query.vector.lower_expressions import Environment
+from phantomdb.core.query.vector.narrowing import narrowed
 from phantomdb.core.query.vector.results import StorageFailed, VectorResult, is_fatal
 from phantomdb.core.query.vector.connections import DuckConnection, TableProvider
 from phantomdb.core.query.vector.watch import Calls, Watch, Watchdog
@@ -41,6 +43,10 @@ PRINTED_QUERIES = 200                # queries whose SQL text is cached
 MIBIBYTE = 1 << 20
 STOP_TIMEOUT_S = 5.0
 SHORT_ROWS = 1_000_000                # DuckDB scans so many in about 10 ms, too briefly to need interrupting
+
+
+class _NeedsWidth(Exception):
+    """The attempt of narrowing.py has failed."""
 
 
 class VectorExecutor:
@@ -57,6 +63,7 @@ class VectorExecutor:
         self._functions: VectorFunctions | None = None
         self._idle: list[DuckConnection] = []
         self._printed: Bounded[int, tuple[Query, Lowered]] = Bounded(PRINTED_QUERIES)      # by the query's id
+        self._wide: Bounded[int, Query] = Bounded(PRINTED_QUERIES)       # those whose decimals have needed 128 bits
         self._watchdog = Watchdog()
         self._watches: set[Watch] = set()                    # of statements that have not ended
         self._calls = Calls()
@@ -74,21 +81,30 @@ class VectorExecutor:
             return self._run(query, parameters, provider, cancel, is_streamed=is_streamed, may_be_stored=True)
         except StorageFailed:
             self._revive()
+        except _NeedsWidth:
+            return self.run(query, parameters, provider, cancel=cancel)
         return self._run(query, parameters, provider, cancel, is_streamed=is_streamed, may_be_stored=False)
 
     def _run(self, query: Query, parameters: Sequence[Value], provider: TableProvider, cancel: Cancellation | None, *,
              is_streamed: bool, may_be_stored: bool) -> VectorResult:
         with self._calls.one():
             result, lowered = self._begin(query, parameters, provider, cancel, may_be_stored=may_be_stored)
+            narrow = None if is_streamed or not result.is_worth_attempts or id(query) in self._wide else (
+                narrowed(lowered.sql))
+            sql = narrow or lowered.sql
             try:
                 bytes_max = 0 if is_streamed else self._memory_limit_bytes
                 result.is_short = lowered.is_linear and result.first_rows <= SHORT_ROWS
                 if result.is_short:
-                    result.start(lowered.sql, lowered.parameters, bytes_max)
+                    result.start(sql, lowered.parameters, bytes_max)
                 else:
-                    interruptible.call(lambda: result.start(lowered.sql, lowered.parameters, bytes_max), result.cancel)
-            except BaseException:
+                    interruptible.call(lambda: result.start(sql, lowered.parameters, bytes_max), result.cancel)
+            except BaseException as error:
                 result.close()
+                if narrow is not None and isinstance(error, NumericTooWide | NumericValueOutOfRange
+                                                     | InvalidTextRepresentation):
+                    self._wide.put(id(query), query)
+                    raise _NeedsWidth from None
                 raise
             return result
 

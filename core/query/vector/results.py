@@ -78,6 +78,12 @@ class VectorResult(ArrowRows):
         count = self._connection.first_rows()
         return math.inf if count is None else count
 
+    @property
+    def is_worth_attempts(self) -> bool:
+        """Whether it reads a copy, and calls no function that may have effects."""
+        functions = self._watch.functions
+        return bool(self._connection.stored) and functions is not None and not functions.asks_context
+
     def cancel(self) -> None:
         """From any thread."""
         self._watch.cancellation.cancel()

@@ -109,12 +109,19 @@ class TransactionSource:
                                row_count, partial(figures.seen, node.table) if is_present and not key_range else None)
         if key_range is not None and (table := reading.table()) is not None:
             return table                                     # a small part is no reason to copy the whole
-        if copies is not None and is_present and row_count >= keeper.FEWEST_ROWS and (
+        if copies is not None and is_present and (row_count >= keeper.FEWEST_ROWS or self._has_large()) and (
                 copies.missed(rows, layout, self._all_sources(node.table))
                 and (stored := copies.scan(rows, layout, sources)) is not None):
             return stored
         table = reading.table() if key_range is None else None
         return reading.stream() if table is None else table
+
+    def _has_large(self) -> bool:
+        """Whether the statement reads a large table. Its small ones then get copies, too, since DuckDB orders joins by
+        statistics that only its own tables have."""
+        tables = [self.rows.catalog.table(other.node.table) for other in self._tables
+                  if isinstance(other.node, plan.Scan) and other.node.as_of is None]
+        return len(tables) > 1 and any(self.engine.figures.of(table).row_count >= keeper.LARGE_ROWS for table in tables)
 
     def _all_sources(self, table: int) -> list[plan.Source]:
         """What the statement reads of a table in all its scans."""

@@ -1,0 +1,24 @@
+"""Decimal arithmetic in 64 bits, as a first attempt.
+
+    CAST(price AS DECIMAL(19/*for 15*/,2)) * rate    ->    CAST(price AS DECIMAL(15,2)) * rate
+
+A product of two numeric(15,2) may have 30 digits, so the lowering makes DuckDB compute in 128 bits. Real values seldom
+need that, and over a column copy it takes half as long again. In 64 bits DuckDB is exact or raises an error; the
+statement is then run as it was printed.
+"""
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+
+_WIDENED = re.compile(r"""'(?:[^']|'')*'|"(?:[^"]|"")*"|\d+/\*for (\d+)\*/""")
+
+
+def narrowed(sql: str) -> str | None:
+    """None: the text has no such arithmetic."""
+    return _narrowed(sql) if "/*for " in sql else None
+
+
+@lru_cache(maxsize=64)
+def _narrowed(sql: str) -> str:
+    return _WIDENED.sub(lambda match: match[1] or match[0], sql)
