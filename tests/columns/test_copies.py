@@ -317,6 +317,7 @@ def test_a_table_that_is_spread_while_it_has_a_copy(db: phantomdb.Database) -> N
             assert by_copy(db, text) == [(200 - number, 200 - number)]
             assert by_copy(db) == [(ROWS - number, ROWS - number)]
             tend(db)
+        assert ask(db, f"BEGIN; TRUNCATE s; {text}") == [(0, None)]
         db.close()
     finally:
         groups.close()

@@ -13,8 +13,6 @@ import pytest
 import phantomdb
 import phantomdb.dbapi
 from phantomdb.core._ext.rows.arrow_reader import ArrowReader
-from phantomdb.core._ext.storage.transaction import TransactionKeySpace
-from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.query.errors import NumericTooWide, StatementCancelled, StatementTimeout
 from phantomdb.core.query.vector import table_reading
 from phantomdb.core.query.vector.connections import Stream
@@ -106,17 +104,6 @@ def test_own_writes_are_in_parts_and_wholes(database: phantomdb.Database) -> Non
             (ROWS - 1, -1, True)]
         transaction.rollback()
     assert by_vector(database, "SELECT count(*), min(grp) FROM item") == [(ROWS, 0)]
-
-
-def test_a_reader_keeps_the_range_deletes_of_its_transaction(database: phantomdb.Database) -> None:
-    """They lie in memory of the transaction's scan, which nothing else refers to."""
-    with database.transaction() as transaction:
-        space = TransactionKeySpace(transaction.core, ROWS_PREFIX)
-        space.delete_range(None, None)
-        reader = ArrowReader(space.scan(), 0, None, None, [])
-        overwritten = [bytes(size) for size in range(1, 200) for _ in range(50)]
-        assert overwritten and not list(reader)
-        transaction.rollback()
 
 
 def test_expired_rows_are_in_no_scan(tmp_path: Path) -> None:
