@@ -14,7 +14,7 @@ from phantomdb.core._ext.spread.placement import rule_bytes
 from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import id_prefix
-from phantomdb.core.catalog.objects import Table
+from phantomdb.core.catalog.objects import Index, Table
 from phantomdb.core.storage.spread import rules
 from phantomdb.core.tables.index_layout import IndexLayout
 from phantomdb.core.tables.layout import TableLayout
@@ -34,18 +34,24 @@ def rules_of(layout: TableLayout) -> dict[int, bytes]:
     row_key = [(*column, hashed.index(number) + 1 if number in hashed else 0)
                for column, number in zip(layout.keys.codec.columns, table.primary_key, strict=True)]
     return {table.id: rule_bytes(row_key),
-            **{index.index.id: _index_rule(index, hashed, row_key) for index in layout.indexes}}
+            **{index.index.id: _index_rule(table, index, row_key) for index in layout.indexes}}
 
 
-def _index_rule(layout: IndexLayout, hashed: tuple[int, ...], row_key: list[tuple[int, bool, bool, int]]) -> bytes:
-    index, columns = layout.index, layout.keys.codec.columns
-    plain = [None if part.path or index.is_multi_key else part.column for part in index.columns]
+def hashed_positions(table: Table, index: Index | None, *, with_row: bool = False) -> tuple[int, ...]:
+    """Where the hashed columns are in the primary key or an index, in the order of hashing. None are if it hashes the
+    row key at its end; and `with_row`, if its entries do not lie with their rows."""
+    hashed = spread_columns(table)
+    plain = table.primary_key if index is None else [
+        None if part.path or index.is_multi_key else part.column for part in index.columns]
     if set(hashed) <= set(plain):
-        places = {plain.index(number): place for place, number in enumerate(hashed, 1)}
-        return rule_bytes([(*column, places.get(at, 0)) for at, column in enumerate(columns)])
-    if index.is_unique:
-        return rule_bytes([(*column, place) for place, column in enumerate(columns, 1)])
-    return rule_bytes([*((*column, 0) for column in columns), *row_key])
+        return tuple([plain.index(number) for number in hashed])
+    return tuple(range(len(plain))) if index is not None and index.is_unique and not with_row else ()
+
+
+def _index_rule(table: Table, layout: IndexLayout, row_key: list[tuple[int, bool, bool, int]]) -> bytes:
+    places = {at: place for place, at in enumerate(hashed_positions(table, layout.index), 1)}
+    columns = [(*column, places.get(at, 0)) for at, column in enumerate(layout.keys.codec.columns)]
+    return rule_bytes(columns if places else columns + row_key)
 
 
 def has_groups(keys: TransactionKeySpace) -> bool:

@@ -20,7 +20,7 @@ from phantomdb.core._ext.rows.document_rows import DocumentRows
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog import constraints as catalog_constraints
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, id_prefix, id_range, statistics_key
+from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, id_prefix, id_range, statistics_key
 from phantomdb.core.catalog.objects import IndexState, Table
 from phantomdb.core.catalog.work import (
     BuildIndex,
@@ -128,6 +128,10 @@ def _add_entries(rows: RowTransaction, writer: TableWriter, index: IndexLayout, 
     end)."""
     layout, core = writer.layout, rows.transaction.core
     is_alive = rows.life_test(layout)
+    if index.index.is_unique and (routing := core.engine.routing) is not None and core.engine.has_rules:
+        pairs = rows.space.scan(start, stop, False, BATCH_ROWS if index.plain else SLOW_BATCH_ROWS)
+        routing.prefetch([bytes((ROWS_PREFIX,)) + entry for key, record in pairs for entry, value in index.entries(
+            layout.decode(key, record), key[len(layout.keys.prefix):]).items() if value], core.snapshot_timestamp)
     if is_alive is None:
         mark, added = core.mark(), None
         if index.plain is not None:
@@ -209,7 +213,9 @@ def _validate(rows: RowTransaction, item: ValidateNotNull | ValidateCheck | Vali
                 raise violations.check_of_some_row(*violations.declared(rows.catalog, table, item.name))
     else:
         reference = reference_of(rows, table, next(key for key in table.foreign_keys if key.name == item.name))
-        for _, row in rows.scan(layout):
+        writer = RowStatement(rows).writer(table.id, is_upkeep=True) if rows.transaction.core.engine.has_rules else None
+        stored = (row for _, row in rows.scan(layout))
+        for row in stored if writer is None else writer.expecting(stored):
             reference.require_parent(rows.transaction.core, rows, row)
 
 

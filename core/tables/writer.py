@@ -1,9 +1,10 @@
 """The row writer (core/_ext/rows/row_writer.pyx) for callers that have whole rows, one at a time."""
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.rows.keys_ahead import with_keys_ahead
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core.tables.index_layout import IndexLayout, Row
 from phantomdb.core.tables.rows import RowTransaction, get_validated
@@ -30,6 +31,10 @@ class TableWriter(RowWriter):
     def insert(self, values: Sequence[object]) -> Row | None:
         """Adds a row and returns it as stored; None if a trigger does not want it."""
         return self._noted(self.insert_one(self.rules.inserting(self._all), tuple(values)))
+
+    def expecting(self, rows: Iterable[Row]) -> Iterable[Row]:
+        """The same rows, for insert() one by one. What that looks up in groups is fetched for many at once."""
+        return with_keys_ahead(self, self.rules.inserting(self._all), rows)
 
     def update(self, row_key: bytes, old: Row, values: Sequence[object]) -> Row | None:
         """Replaces the row `old` at `row_key`; returns the new row as stored, or None if this statement has changed it

@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
@@ -26,6 +27,7 @@ from phantomdb.core.query import context, plan
 from phantomdb.core.query.errors import FeatureNotSupported, InvalidParameterValue
 from phantomdb.core.query.query_executor import Profile
 from phantomdb.core.query.result import Result, result_of
+from phantomdb.core.tables.rows import TableStore
 from phantomdb.core.values import JSON, TEXT
 from phantomdb.frontends.sql import fast_paths
 from phantomdb.frontends.sql.base_session import BaseSqlSession
@@ -126,7 +128,7 @@ def _statement(sql: BaseSqlSession, statement: plan.Statement, is_verbose: bool,
                ) -> tuple[ExplainedNode, bool]:
     """(what is shown, whether the row executor runs it)"""
     catalog, engine = sql.session.catalog, sql.session.engine
-    tree = Tree(catalog, engine.figures, is_verbose, engine.existing("copies"))
+    tree = Tree(catalog, engine.figures, is_verbose, engine.existing("copies"), partial(_groups_of, engine.tables))
     if isinstance(statement, plan.Steps):                    # one after the other
         parts = [_statement(sql, part, is_verbose, profiles)[0]
                  for part in (*(step.statement for step in statement.before), statement.last)]
@@ -138,9 +140,19 @@ def _statement(sql: BaseSqlSession, statement: plan.Statement, is_verbose: bool,
     else:
         source, is_for_rows = _query(sql, sql.session.executor.source_of(statement), tree, profiles)
     shown = ExplainedNode(f"{type(statement).__name__} on {catalog.table(statement.table).name}", {}, [source])
+    if isinstance(statement, plan.Insert) and (groups := tree.groups_of(catalog.table(statement.table))) is not None:
+        shown.details["Groups"] = f"that of each row, of {groups}"
     if isinstance(statement, plan.Insert) and statement.on_conflict is not None:
         shown.details["Conflict Resolution"] = "UPDATE" if statement.on_conflict.assignments else "NOTHING"
     return shown, is_for_rows
+
+
+def _groups_of(tables: TableStore, table: Table) -> str | None:
+    if not tables.store.engine.has_rules:
+        return None
+    from phantomdb.core.query.planning.trips import trips_of
+    trips = trips_of(tables.store.engine.routing, tables.layouts.of(table))
+    return None if trips is None else trips.describe()
 
 
 def _query(sql: BaseSqlSession, query: plan.Query, tree: Tree, profiles: Sequence[Profile]

@@ -7,11 +7,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.planning.figures import FiguresCache
@@ -133,9 +134,10 @@ def _columns(item: dict[str, Any]) -> list[str]:
 class Tree:
     """The nodes of an optimized plan."""
 
-    def __init__(self, catalog: Catalog, figures: FiguresCache, is_verbose: bool, copies: ColumnCopies | None = None
-                 ) -> None:
+    def __init__(self, catalog: Catalog, figures: FiguresCache, is_verbose: bool, copies: ColumnCopies | None = None,
+                 groups_of: Callable[[Table], str | None] = lambda _: None) -> None:
         self.catalog, self.figures, self.is_verbose, self.copies = catalog, figures, is_verbose, copies
+        self.groups_of = groups_of                           # those that a read of a whole table asks
 
     def node(self, node: plan.Node) -> ExplainedNode:
         shown = self.shown(node)
@@ -204,6 +206,8 @@ class Tree:
             shown.details["Access"] = f"column copy of {table.name}"
         if node.as_of is None:
             shown.estimated_rows = self.figures.of(table).row_count
+        if (groups := self.groups_of(table)) is not None:
+            shown.details["Groups"] = groups
         if conditions:
             shown.details["Filter"] = " AND ".join(map(printed, conditions))
         if node.as_of is not None:

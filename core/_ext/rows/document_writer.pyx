@@ -15,12 +15,14 @@ from ..storage.transaction cimport TransactionCore
 from ..values.document cimport document_append_bson, document_append_fields
 from ..values.scalars cimport Buffer, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, fits_32, is_scalar
 from .document_index cimport first_id
+from .keys_ahead cimport add_checked_keys, is_spread
 from .row_writer cimport NO_ARBITER, RowWriter, Work
 from .write_rules cimport Operation, RowRules
 
 cdef enum:
     ID = 0                           # positions in a row
     FIELDS = 1
+    FETCHED_ROWS = 2048
 
 cdef bytes ONE_FIELD = b"\x08"       # the first byte of a record of one field (record.pyx)
 
@@ -53,22 +55,40 @@ cdef class DocumentWriter:
         writer.start(self.rules, core, None, None)
         return writer
 
+    cdef int encode(self, dict document, Work *work) except -1:
+        cdef Buffer *out = &work.now.bytes
+        cdef size_t id_size
+        out.size = 0
+        document_append_bson(document["_id"], out)
+        id_size = out.size
+        document_append_fields(document, keeps_id(out.data, id_size), out)
+        work.now.items[ID].data, work.now.items[ID].size = out.data, id_size
+        work.now.items[FIELDS].data, work.now.items[FIELDS].size = out.data + id_size, out.size - id_size
+        return 0
+
+    cdef int fetch_keys(self, RowWriter writer, list documents, Work *work) except -1:
+        """Asks the groups at once for the unique keys of these documents."""
+        cdef list keys = []
+        for document in documents:
+            try:
+                self.encode(document, work)
+                add_checked_keys(writer, self.inserting, work, keys)
+            except Exception:                               # it is raised when its turn comes
+                break
+        writer.core.engine.routing.prefetch(keys, writer.core.snapshot_ts)
+        return 0
+
     def insert(self, TransactionCore core not None, list documents not None):
         cdef RowWriter writer = self.writer(core)
-        cdef Buffer *out
-        cdef size_t id_size
-        cdef dict document
+        cdef bint is_asked = len(documents) > 1 and core.engine.has_router and is_spread(writer)
+        cdef Py_ssize_t i
         cdef Work work
         try:
             writer.begin(&work, len(documents) > 1)
-            out = &work.now.bytes
-            for document in documents:
-                out.size = 0
-                document_append_bson(document["_id"], out)
-                id_size = out.size
-                document_append_fields(document, keeps_id(out.data, id_size), out)
-                work.now.items[ID].data, work.now.items[ID].size = out.data, id_size
-                work.now.items[FIELDS].data, work.now.items[FIELDS].size = out.data + id_size, out.size - id_size
+            for i, document in enumerate(documents):
+                if is_asked and i % FETCHED_ROWS == 0:
+                    self.fetch_keys(writer, documents[i:i + FETCHED_ROWS], &work)
+                self.encode(<dict?> document, &work)
                 writer.add_row(self.inserting, None, NO_ARBITER, &work)
         finally:
             writer.end(&work)

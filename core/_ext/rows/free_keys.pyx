@@ -14,6 +14,7 @@ from ..storage.cursor cimport compare_keys
 from ..storage.hashing cimport key_hash
 from ..storage.keys cimport PREFIX_BYTES
 from ..storage.read_set cimport read_set_begin_range, read_set_extend_range
+from ..storage.routed cimport routes_key, routing_of
 from ..storage.scan cimport Scan, open_scan
 from ..storage.status cimport raise_status
 from ..storage.transaction cimport TransactionCore
@@ -55,6 +56,9 @@ cdef class FreeKeys:
                                                                                 self.next_taken.size) >= 0):
                 if self.has_looked_up and self.served < ROWS_BEFORE_LOOKUP:
                     self.in_order, self.has_looked_up = 0, False         # old and new rows alternate
+                elif routes_key(core.engine, key, key_size) and routing_of(core.engine).fetching.has(
+                        key[:key_size], core.snapshot_ts):
+                    self.in_order, self.has_looked_up = 0, False         # it was fetched ahead: a scan is a trip
                 else:
                     self.look_up(core, key, key_size)
             is_free = self.has_looked_up and (self.next_taken.size == 0 or compare_keys(

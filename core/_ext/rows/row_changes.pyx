@@ -23,6 +23,7 @@ from ..storage.status cimport raise_status
 from ..storage.transaction cimport TransactionCore
 from ..storage.write_set cimport write_set_get, write_set_mark
 from ..values.scalars cimport Buffer, buffer_free, buffer_init
+from .keys_ahead cimport with_keys_ahead
 from .row_expressions cimport RowExpression
 from .row_format cimport RowValues, delete_sorted
 from .row_writer cimport ANY_ARBITER, NO_ARBITER, RowWriter, Unfinished, Work
@@ -109,6 +110,8 @@ cdef class RowChange:
             writer.announce(operation)
         try:
             writer.begin(&work, type(source) is not list or len(<list> source) > 1)
+            if writer.core.engine.has_rules:
+                source = with_keys_ahead(writer, self.operation, source)
             count = self.write(writer, source, tail, is_raw, results, &work)
         finally:
             writer.end(&work)

@@ -8,8 +8,12 @@ All children of a round are found before the first is changed, because an update
 Then foreign keys are checked, since all rows of the statement exist by now; deferred ones wait for the commit. Last,
 the triggers AFTER the changes run.
 """
+from .keys_ahead cimport is_spread
 from .row_writer cimport RowWriter, Unfinished, Work
 from .write_rules cimport Operation, ReferenceRule, RowRules
+
+cdef enum:
+    FETCHED_ROWS = 2048              # children in groups that are asked for at once
 
 
 cdef inline list taken(list items):
@@ -86,10 +90,17 @@ cdef int change_children(RowWriter writer, dict rows) except -1:
     cdef Operation deleting = None, updating = None
     cdef bytes row_key
     cdef dict values
+    cdef bint is_asked = writer.core.engine.has_router and is_spread(writer)
+    cdef list keys = list(rows) if is_asked else None
+    cdef Py_ssize_t done = 0
     cdef Work work
     try:
         writer.begin(&work, False)
         for row_key, values in rows.items():
+            if is_asked and done % FETCHED_ROWS == 0:
+                writer.core.engine.routing.prefetch([writer.format.prefix + key for key in keys[
+                    done:done + FETCHED_ROWS]], writer.core.snapshot_ts)
+            done += 1
             if values is None:
                 if deleting is None:
                     deleting = writer.rules.deleting()

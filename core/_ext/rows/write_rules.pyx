@@ -169,6 +169,11 @@ cdef class ReferenceRule:
         if self.child_index is None:
             while (row := rows.next()) != NULL:
                 children.append((rows.scan.buffer + row.key_offset)[skipped - PREFIX_BYTES:row.key_size])
+        elif rows.scan.pages is not None:                   # _RowKeys would fetch the rows, too
+            while (row := rows.next()) != NULL:
+                entry = (rows.scan.buffer + row.key_offset)[:row.key_size]
+                children.append((rows.scan.buffer + row.value_offset)[:row.value_size]
+                                or entry[self.child_index.skip(entry, skipped - PREFIX_BYTES):])
         else:
             keys = _RowKeys.__new__(_RowKeys)
             while keys.gather(rows, self.child_format.prefix, self.child_index):

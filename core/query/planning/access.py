@@ -66,6 +66,7 @@ class Access:
     is_not_null: bool = False                                    # entries with NULL in the next part are skipped
     is_null: bool = False                                        # ... entries without NULL there are skipped
     moves_nulls: bool = False                                    # ... those with NULL there are read at the other end
+    trip_cost: float = 0.0                                       # of asking groups: trips.py
 
     @property
     def is_everything(self) -> bool:
@@ -101,7 +102,7 @@ class Access:
     @property
     def cost(self) -> float:
         """The estimated cost. Its unit is one row read in key order."""
-        return START_COST + self.read_rows * (1.0 if self.index is None else 1.0 + ENTRY_COST)
+        return START_COST + self.trip_cost + self.read_rows * (1.0 if self.index is None else 1.0 + ENTRY_COST)
 
     def describe(self, table: Table) -> str:
         """One line for EXPLAIN."""

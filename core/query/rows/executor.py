@@ -25,10 +25,11 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import InvalidLimit, InvalidOffset, StatementTooComplex
-from phantomdb.core.query.planning.facts import RECORD, SUBQUERY, VOLATILE, WRITES, facts
+from phantomdb.core.query.planning.facts import RECORD, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts
 from phantomdb.core.query.planning.optimizer import conjuncts, filtered, push_into
 from phantomdb.core.query.planning.rewrite import reading_names, walk
 from phantomdb.core.query.rows.common import CommonTables
+from phantomdb.core.query.rows.ahead import ahead, first_rows
 from phantomdb.core.query.rows.parts import (
     ROW_COST, SKIP_COST, SORT_COST, Assembly, Detail, NodeSummary, NotForRows, PhysicalNode, Preference,
 )
@@ -267,7 +268,8 @@ class _Preparer:
             return below
 
         def make(assembly: Assembly) -> Operator:
-            return FilterRows(assembly.operator(below), assembly.expressions(conditions))
+            operator, tests = assembly.operator(below), assembly.expressions(conditions)
+            return FilterRows(ahead(assembly, below, operator, _rehearsed(subplans, conditions)), tests)
 
         subplans = self.subplans(conditions)
         cost = below.cost + below.rows * (ROW_COST * len(conditions) + _cost(subplans))
@@ -297,6 +299,8 @@ class _Preparer:
                 else:
                     new_slots[item.column.id] = slot = assembly.new_slot()
                     items.append((slot, assembly.expression(item.expression)))
+            operator = ahead(assembly, below, operator, _rehearsed(subplans, [item.expression for item in computed]),
+                             first_rows(wanted))
             slots.update(new_slots)
             return ComputeRows(operator, items, is_volatile) if items else operator
 
@@ -393,6 +397,11 @@ class _Preparer:
 
 
 # -------------------------------------------------------------------- parts
+
+def _rehearsed(subplans: Sequence[PhysicalNode], expressions: Sequence[plan.Expression]) -> Sequence[PhysicalNode]:
+    """The subplans of the expressions, if these have no effects."""
+    return () if not subplans or any(facts(one).traits & (VOLATILE | ROUTINE) for one in expressions) else subplans
+
 
 def _cost(subplans: Iterable[PhysicalNode]) -> float:
     return sum([subplan.cost for subplan in subplans])

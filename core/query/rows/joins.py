@@ -11,8 +11,9 @@ from collections.abc import Callable, Sequence
 from phantomdb.core._ext.rows.row_collectors import AppendRows, HashJoin
 from phantomdb.core._ext.rows.row_operators import ANTI, INNER, LEFT, SEMI, NestedLoop, Operator
 from phantomdb.core.query import plan
-from phantomdb.core.query.planning.facts import SUBQUERY, VOLATILE, facts
+from phantomdb.core.query.planning.facts import ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.planning.optimizer import conjuncts
+from phantomdb.core.query.rows.ahead import MOST_ROWS, ahead, first_rows
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, Detail, NotForRows, PhysicalNode, Preference, Preparer
 from phantomdb.core.query.values.ordering import compared_by
 from phantomdb.core.values import BOOL
@@ -35,7 +36,8 @@ def join(preparer: Preparer, node: plan.Join, wanted: Preference | None = None) 
     sides = (node.right, node.left) if node.kind is plan.JoinKind.RIGHT else (node.left, node.right)
     mode = INNER if node.kind in (plan.JoinKind.INNER, plan.JoinKind.CROSS) else LEFT
     left = preparer.node(sides[0], wanted)
-    return _joined(preparer, left, sides[1], conjuncts(node.condition), mode, may_hash=not node.is_lateral)
+    return _joined(preparer, left, sides[1], conjuncts(node.condition), mode, may_hash=not node.is_lateral,
+                   batch_rows=first_rows(wanted))
 
 
 def semi_join(preparer: Preparer, left: PhysicalNode, subquery: plan.Subquery, is_anti: bool) -> PhysicalNode | None:
@@ -121,7 +123,7 @@ def _inner(preparer: Preparer, relations: Sequence[plan.Node], conditions: Condi
                 continue
             try:
                 candidate = _joined(preparer, current, relations[number], about({*joined, number}), INNER,
-                                    may_hash=True)
+                                    may_hash=True, batch_rows=first_rows(wanted))
             except NotForRows:
                 continue
             if best is None or candidate.cost + candidate.rows < best[0]:
@@ -133,11 +135,11 @@ def _inner(preparer: Preparer, relations: Sequence[plan.Node], conditions: Condi
 
 
 def _joined(preparer: Preparer, left: PhysicalNode, right: plan.Node, conditions: Conditions, mode: int, *,
-            may_hash: bool) -> PhysicalNode:
+            may_hash: bool, batch_rows: int = MOST_ROWS) -> PhysicalNode:
     """The cheaper of a nested loop and a hash join."""
     nested = None
     try:
-        nested = _nested(preparer, left, right, conditions, mode)
+        nested = _nested(preparer, left, right, conditions, mode, batch_rows)
         if not may_hash or nested.cost - left.cost <= LEAST_COST:
             return nested
     except NotForRows:
@@ -155,7 +157,7 @@ def _joined(preparer: Preparer, left: PhysicalNode, right: plan.Node, conditions
 
 
 def _nested(preparer: Preparer, left: PhysicalNode, right: plan.Node, conditions: Conditions,
-            mode: int) -> PhysicalNode:
+            mode: int, batch_rows: int) -> PhysicalNode:
     one = Preference((), 1.0) if mode in (SEMI, ANTI) else None
     before, preparer.is_repeated = preparer.is_repeated, preparer.is_repeated or one is not None
     try:
@@ -164,8 +166,10 @@ def _nested(preparer: Preparer, left: PhysicalNode, right: plan.Node, conditions
         preparer.is_repeated = before
 
     def make(assembly: Assembly) -> Operator:
-        return NestedLoop(assembly.operator(left), assembly.operator(inner), mode, (),
-                          assembly.unique_slots(inner.columns) if mode == LEFT else ())
+        before, after = assembly.operator(left), assembly.operator(inner)
+        if not facts(right).traits & (VOLATILE | ROUTINE):
+            before = ahead(assembly, left, before, [inner], batch_rows)
+        return NestedLoop(before, after, mode, (), assembly.unique_slots(inner.columns) if mode == LEFT else ())
 
     cost = left.cost + left.rows * (inner.cost if one is None else min(inner.cost, inner.cost / max(1.0, inner.rows)
                                                                        + 2.0))

@@ -65,10 +65,10 @@ class PhysicalNode:
     """A way to run a node of a plan. `columns`: its outputs; `order`: the order of its rows, as (column, is
     descending, NULLs first or None if there are none); `fixed`: columns with the same value in all rows; `once`: the
     part of the cost that arises only once if the node runs for each outer row; `skips`: it can skip rows without
-    reading them."""
+    reading them; `asks_groups`: see ahead.py."""
 
-    __slots__ = ("columns", "cost", "details", "fixed", "inputs", "make", "name", "once", "operator", "order", "rows",
-                 "skips")
+    __slots__ = ("asks_groups", "columns", "cost", "details", "fixed", "inputs", "make", "name", "once", "operator",
+                 "order", "rows", "skips")
 
     def __init__(self, name: str, make: Callable[[Assembly], Operator], columns: tuple[plan.Column, ...], rows: float,
                  cost: float, inputs: Sequence[PhysicalNode] = (),
@@ -77,6 +77,7 @@ class PhysicalNode:
         self.name, self.make, self.columns, self.rows, self.cost = name, make, columns, rows, cost
         self.inputs, self.details, self.order, self.fixed, self.skips = inputs, details, order, fixed, skips
         self.once: float = once + sum([physical.once for physical in inputs])
+        self.asks_groups = False
         self.operator: Operator | None = None                # the operator created last
 
     def summary(self) -> NodeSummary:
@@ -109,6 +110,7 @@ class Assembly:
         self._subplan = subplan
         self.context = EvaluationContext(subquery=self._subquery)
         self.slots: dict[int, int] = {}
+        self.made: dict[PhysicalNode, Operator] = {}
         self.width = 0
         self.subqueries: list[SubqueryRows] = []
         self.needs_rows = False                              # a RowTransaction, for more than its core
@@ -116,7 +118,7 @@ class Assembly:
         self.latest: dict[int, CommonRows] = {}              # ... the rows that the step of a recursive table reads
 
     def operator(self, physical: PhysicalNode) -> Operator:
-        physical.operator = created = physical.make(self)
+        self.made[physical] = physical.operator = created = physical.make(self)
         return created
 
     def new_slot(self) -> int:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.rows.row_collectors import AppendRows, DistinctRows, KeyedRows
@@ -24,8 +24,9 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.planning.access import Access, KeyColumn, candidates, key_column, order_match
 from phantomdb.core.query.planning.access_terms import Choice, document_values
-from phantomdb.core.query.planning.facts import SUBQUERY, VOLATILE, facts
+from phantomdb.core.query.planning.facts import ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.planning.optimizer import branches, conjuncts
+from phantomdb.core.query.rows.ahead import MOST_ROWS
 from phantomdb.core.query.rows.parts import (
     ROW_COST, SORT_COST, Assembly, Detail, NotForRows, PhysicalNode, Preference, Preparer, RowOrder,
 )
@@ -33,6 +34,9 @@ from phantomdb.core.query.values.ordering import any_key, compared_by
 from phantomdb.core.tables.index_layout import IndexLayout
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.values import BYTES, Kind
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.planning.trips import Trips
 
 KEPT_GROUPS = 10                         # the assumed number of different keys among stored rows
 FEW_ROWS = 16                            # a scan reads more rows at first unless the query needs at most this many
@@ -149,6 +153,13 @@ class _Scan:
         accesses = candidates(self.table, node, conditions, self.figures, is_ordered=bool(self.wanted))
         accesses += [moved for access in accesses if self._direction(access) is None and (
             moved := access.with_moved_nulls()) is not None and self._direction(moved) is not None]
+        self.trips: Trips | None = None
+        if (engine := preparer.engine.store.engine).has_rules:
+            from phantomdb.core.query.planning.trips import trips_of
+            self.trips = trips_of(engine.routing, self.layout)
+        if self.trips is not None:
+            for access in accesses:
+                access.trip_cost = self.trips.cost(access)
         self.access = accesses[0] if len(accesses) == 1 else min(accesses, key=self._cost)
         if self.access.may_have_arrays and (not self.wanted or self._direction(self.access) is None):
             self.access.order = ()
@@ -225,9 +236,16 @@ class _Scan:
         cost += sum([subplan.cost for subplan in subplans]) * max(1.0, rows)
         skips = access.is_once and self.layout.expiry is None and not (
             access.rest or access.choices or access.is_unique or access.moves_nulls)
-        return PhysicalNode(f"Scan on {self.table.name}", self._make, self.columns, rows, cost, subplans,
-                            lambda: self._details(more), self._known_order(access, direction or False),
-                            self._fixed_columns(access), skips=skips)
+        physical = PhysicalNode(f"Scan on {self.table.name}", self._make, self.columns, rows, cost, subplans,
+                                lambda: self._details(more), self._known_order(access, direction or False),
+                                self._fixed_columns(access), skips=skips)
+        physical.asks_groups = self._may_rehearse() and any(facts(condition).columns - {
+            column.id for column in self.columns} for condition in self.conditions if condition not in access.rest)
+        return physical
+
+    def _may_rehearse(self) -> bool:
+        return self.trips is not None and not any(facts(condition).traits & (ROUTINE | SUBQUERY | VOLATILE)
+                                                  for condition in self._tested)
 
     def _sources(self) -> list[plan.Source | None]:
         """The source of each column; None for a column that only conditions answered by the index need."""
@@ -261,6 +279,8 @@ class _Scan:
         if self._direction(access):
             text += ", backwards"
         details: dict[str, Detail] = {"Access": text + more}
+        if self.trips is not None:
+            details["Groups"] = self.trips.describe(access)
         if access.rest:
             details["Filter"] = access.rest
         return details
@@ -295,7 +315,7 @@ class _Scan:
         engine = self.preparer.engine.store.engine
         index = None if access.index is None else layout.index(access.index.id)
         keys = layout.keys if index is None else index.keys
-        loops: list[EachValue] = []
+        loops: list[tuple[EachValue, int]] = []
         equal = [_key_value(assembly, value, keys.types[position].is_padded, loops)
                  for position, value in enumerate(access.equal)]
         operator: Operator
@@ -320,19 +340,25 @@ class _Scan:
             reads = [RangeRead(reader, keys.prefix, keys.codec, codec, equal, low, high, bounds, tests, base,
                                is_reverse, self._first_rows(access), *marked) for bounds in _ranges(access, is_reverse)]
             operator = reads[0] if len(reads) == 1 else AppendRows(reads, [(), ()], ())
-        for loop in loops:
-            operator = NestedLoop(loop, operator, INNER, (), ())
+        for loop, slot in loops:
+            values: Operator = loop
+            if self._may_rehearse():
+                from phantomdb.core._ext.rows.reads_ahead import ReadAhead
+                values = ReadAhead(loop, [slot], [operator])
+            operator = NestedLoop(values, operator, INNER, (), ())
         return operator
 
     def _first_rows(self, access: Access) -> int:
         """The number of rows to read at first if the query needs few; 0: it needs many, or an unknown number."""
         if self.row_count is None or self._direction(access) is None:
-            return 0
+            return 0 if self.trips is None else MOST_ROWS    # the rows of that many entries are one trip
         share = max(access.estimated_rows / max(access.read_rows, 1e-9), 1e-3)
-        return math.ceil(self.row_count / share) if 0 < self.row_count / share <= FEW_ROWS else 0
+        most = FEW_ROWS if self.trips is None else MOST_ROWS
+        return math.ceil(self.row_count / share) if 0 < self.row_count / share <= most else 0
 
 
-def _key_value(assembly: Assembly, value: plan.Expression, is_padded: bool, loops: list[EachValue]) -> RowExpression:
+def _key_value(assembly: Assembly, value: plan.Expression, is_padded: bool, loops: list[tuple[EachValue, int]]
+               ) -> RowExpression:
     """The value of a key. For a Choice, a loop around the read writes each value into the frame."""
     if isinstance(value, Choice):
         slot = assembly.new_slot()
@@ -343,7 +369,7 @@ def _key_value(assembly: Assembly, value: plan.Expression, is_padded: bool, loop
             items = [RowFunction(lambda frame: [element for item in expressions if (one := item(frame)) is not None
                                                 for element in document_values(one, is_text)])]
         key: Callable[[Any], Any] | None = any_key if value.is_document else compared_by(value.type)
-        loops.append(EachValue(items, slot, key, value.is_array or value.is_document))
+        loops.append((EachValue(items, slot, key, value.is_array or value.is_document), slot))
         compiled: RowExpression = ColumnValue(slot)
     else:
         compiled = assembly.expression(value)

@@ -203,7 +203,8 @@ def _insert(rows: RowTransaction, number: int, columns: Sequence[Column], batche
         for batch in batches:
             lists = batch.values([column.type for column in columns])
             with _RowInErrors(batch) as at:
-                for at.row, row in enumerate(_whole_rows(writer.layout, columns, lists, batch.row_count)):
+                for at.row, row in enumerate(writer.expecting(_whole_rows(writer.layout, columns, lists,
+                                                                          batch.row_count))):
                     count += writer.insert(row) is not None
         statement.finish()
     except LimitExceeded as error:
@@ -269,7 +270,7 @@ def load_accepted(session: Session, table: Table, names: Sequence[str], batch: B
             refused.update(errors)
         statement = RowStatement(rows)
         writer = statement.writer(table.id)
-        for row, cells in enumerate(_whole_rows(writer.layout, columns, lists, batch.row_count)):
+        for row, cells in enumerate(writer.expecting(_whole_rows(writer.layout, columns, lists, batch.row_count))):
             if row not in refused:
                 try:
                     writer.insert(cells)

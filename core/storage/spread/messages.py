@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import struct
+from collections.abc import Iterable
 from enum import IntEnum
 from typing import Final, NamedTuple
 
@@ -52,6 +53,7 @@ class Read(IntEnum):
     CHANGED = 3                      # a timestamp, a range -> one byte if it has newer versions, else none
     HOLDER = 4                       # the asking transaction, a key -> the number of its holder, 8 bytes
     CHANGES = 5                      # a timestamp, a keyspace -> changes.py
+    MANY = 6                         # -, requests -> the answers to the first of them, as many as fit
 
 
 def encode_request(kind: Read, trees: int, snapshot: int, number: int, batch: bytes) -> bytes:
@@ -63,6 +65,24 @@ def decode_request(data: bytes) -> tuple[int, int, int, int, bytes]:
         raise InvalidArgument("malformed request for rows")
     kind, trees, snapshot, number = _REQUEST.unpack_from(data)
     return kind, trees, snapshot, number, data[_REQUEST.size:]
+
+
+def join(messages: Iterable[bytes]) -> bytes:
+    return b"".join([_SIZE.pack(len(message)) + message for message in messages])
+
+
+def encode_many(requests: Iterable[bytes]) -> bytes:
+    return encode_request(Read.MANY, 0, 0, 0, join(requests))
+
+
+def decode_many(data: bytes) -> list[bytes]:
+    """The reverse of join()."""
+    messages, at = [], 0
+    while at < len(data):
+        start = at + _SIZE.size
+        at = start + int.from_bytes(data[at:start], "little")
+        messages.append(data[start:at])
+    return messages
 
 
 def encode_page(rows: bytes, last_key: bytes | None) -> bytes:

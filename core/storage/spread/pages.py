@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
 
 from phantomdb.core._ext.spread.batches import encode_range
@@ -26,6 +26,11 @@ def groups_of(trees: int, owners: bytes) -> dict[int, int]:
     return groups
 
 
+def page_request(start: bytes, stop: bytes, is_reverse: bool, trees: int, snapshot: int, rows: int) -> bytes:
+    return encode_request(Read.PAGE_BACKWARDS if is_reverse else Read.PAGE, trees, snapshot, rows,
+                          encode_range(start, stop))
+
+
 class _Source:
     __slots__ = ("edge", "group", "pages", "trees")
 
@@ -37,14 +42,20 @@ class _Source:
 
 class Pages:
     """The pages of one scan. When one group's are used up, all groups that have none in reserve are asked: hashed keys
-    run out everywhere at about the same time, so one trip serves all."""
+    run out everywhere at about the same time, so one trip serves all. `first`: the answers that some groups have
+    given already. `before_trip` may raise."""
 
     def __init__(self, router: Router, trees: int, start: bytes, stop: bytes, is_reverse: bool, limit: int | None,
-                 snapshot: int) -> None:
-        self._router, self._snapshot = router, snapshot
+                 snapshot: int, first: Mapping[int, bytes] | None = None,
+                 before_trip: Callable[[], None] = lambda: None) -> None:
+        self._router, self._snapshot, self._before_trip = router, snapshot, before_trip
         self._start, self._stop, self._is_reverse = start, stop, is_reverse
         self._sources = [_Source(group, own, stop if is_reverse else start)
                          for group, own in groups_of(trees, router.owners()).items()]
+        self.groups = [source.group for source in self._sources]
+        for source in self._sources:
+            if first and source.group in first:
+                self._take(source, first[source.group])
         self._rows = FIRST_ROWS
         if limit is not None:                                # a group's share, and as much again for chance
             limit += is_reverse                              # a reader that goes backwards looks one row ahead
@@ -60,19 +71,22 @@ class Pages:
         return source.pages.popleft() if source.pages else b""
 
     def _fetch(self, sources: list[_Source]) -> None:
+        self._before_trip()
         try:
             answers = self._router.read([(source.group, self._request(source)) for source in sources])
         except TreesMoved:
             raise RetryableConflict("a group was split while the statement read it; run it again") from None
         self._rows = min(GROWTH * self._rows, MOST_ROWS)
         for source, answer in zip(sources, answers, strict=True):
-            rows, last_key = decode_page(answer)
-            source.edge = last_key if last_key is None or self._is_reverse else last_key + b"\0"
-            if rows:
-                source.pages.append(rows)
+            self._take(source, answer)
+
+    def _take(self, source: _Source, answer: bytes) -> None:
+        rows, last_key = decode_page(answer)
+        source.edge = last_key if last_key is None or self._is_reverse else last_key + b"\0"
+        if rows:
+            source.pages.append(rows)
 
     def _request(self, source: _Source) -> bytes:
         assert source.edge is not None
-        kind, bounds = ((Read.PAGE_BACKWARDS, (self._start, source.edge)) if self._is_reverse
-                        else (Read.PAGE, (source.edge, self._stop)))
-        return encode_request(kind, source.trees, self._snapshot, self._rows, encode_range(*bounds))
+        start, stop = (self._start, source.edge) if self._is_reverse else (source.edge, self._stop)
+        return page_request(start, stop, self._is_reverse, source.trees, self._snapshot, self._rows)

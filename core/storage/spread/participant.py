@@ -19,8 +19,8 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableConflict
 from phantomdb.core.storage.spread import rules
 from phantomdb.core.storage.spread.messages import (
-    BY_RANGES, HAS_CLAIMS, IS_BLIND, LOCKS_READS, VALIDATES_WRITES, Part, Read, decode_part, decode_request,
-    encode_page,
+    BY_RANGES, HAS_CLAIMS, IS_BLIND, LOCKS_READS, VALIDATES_WRITES, Part, Read, decode_many, decode_part,
+    decode_request, encode_page, join,
 )
 from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, MustWait, TreesMoved, WouldBlock
 
@@ -34,6 +34,8 @@ LATE_SLOT: Final = 1                 # core/_ext/storage/late.pxd
 PAGE_BYTES = 1 << 20
 QUICK_ROWS = 256                     # a page of more, or a request of more bytes than the next, needs `may_block`
 QUICK_BYTES = 32 << 10
+QUICK_REQUESTS = 16
+MANY_BYTES = 2 << 20
 _HEADER = struct.Struct("<Qb")       # of a prepared transaction: stamp, anchor; then the gates that it has closed
 _END_OF_LATE = encode_range(b"\xff", b"", LATE_SLOT)
 
@@ -99,6 +101,8 @@ class Participant:
                 raise WouldBlock
             leading.close_past(batch, snapshot)
             return leading.get(batch, snapshot, may_block)
+        if kind == Read.MANY:
+            return self._read_many(decode_many(batch), may_block)
         ((start, _, stop),) = decode(batch)
         if kind == Read.HOLDER:
             return leading.holder(start, number).to_bytes(8, "little")
@@ -110,6 +114,17 @@ class Participant:
             raise WouldBlock
         leading.close_past(batch, snapshot)
         return encode_page(*leading.page(start, stop, kind == Read.PAGE_BACKWARDS, snapshot, trees, number, PAGE_BYTES))
+
+    def _read_many(self, requests: list[bytes], may_block: bool) -> bytes:
+        if len(requests) > QUICK_REQUESTS and not may_block:
+            raise WouldBlock
+        answers, size = [], 0
+        for request in requests:
+            if size > MANY_BYTES or request[:1] == bytes((Read.MANY,)):
+                break
+            answers.append(self.read(request, may_block))
+            size += len(answers[-1])
+        return join(answers)
 
     def _has_changed(self, batch: bytes, start: bytes, stop: bytes, snapshot: int, since: int) -> bool:
         try:

@@ -1,16 +1,19 @@
 """What the storage needs of a cluster to spread tables: cluster/transactions/ provides it, and phantomdb/testing/."""
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Final, Protocol
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Final, Protocol, TypeVar
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.spread.state import STATUSES
 from phantomdb.core._ext.storage.status import register_exception
+from phantomdb.core.errors import RetryableConflict
 
+T = TypeVar("T")
 ROOT: Final = -1                     # beside the groups, each of which has the number of its first tree
 TREE_COUNT: Final = 32
 ALL_TREES: Final = (1 << TREE_COUNT) - 1
+MOVES = 8                            # how often work is divided again because trees have moved
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,6 +84,16 @@ class TreesMoved(NotNow):
 
 class ClaimsLost(NotNow):
     """The transaction's claims have ended with their leader's term."""
+
+
+def again(work: Callable[[], T]) -> T:
+    """Repeats work that divides keys by group, while trees move."""
+    for _ in range(MOVES):
+        try:
+            return work()
+        except TreesMoved:
+            continue
+    raise RetryableConflict("the groups of the cluster are being split; try again")
 
 
 for _name, _class in {"busy": WouldBlock, "must wait": MustWait, "needs tick": NeedsTick,

@@ -5,30 +5,26 @@ writes at the leader never comes here.
 """
 from __future__ import annotations
 
-import threading
 import weakref
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import TYPE_CHECKING, Literal, TypeVar
+from typing import TYPE_CHECKING, Literal
 
-from phantomdb.core._ext.spread.batches import decode, encode, encode_range, loaded
+from phantomdb.core._ext.spread.batches import encode, encode_range, loaded
 from phantomdb.core._ext.spread.state import leads, note_conflict, set_routing
 from phantomdb.core._ext.storage.transaction import TransactionCore
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.spread.commits import Claimed, Coordinated, Division, blind_work
+from phantomdb.core.storage.spread.fetching import Fetchers, Fetching
 from phantomdb.core.storage.spread.messages import Read, encode_request
-from phantomdb.core.storage.spread.pages import Pages, groups_of
-from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, Router, TreesMoved, Work
-from phantomdb.core.storage.spread.rules import IN_ROOT, TABLES, Rules, find_rules, id_of
+from phantomdb.core.storage.spread.pages import groups_of
+from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, Router, TreesMoved, Work, again
+from phantomdb.core.storage.spread.rules import Rules, find_rules
 from phantomdb.core.storage.transactions import Tries
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
-T = TypeVar("T")
-FETCHED_BYTES = 16 << 20             # of rows that a thread keeps for its snapshot
-ROW_BYTES = 150                      # beside a row's key and value
-MOVES = 8                            # how often work is divided again because trees have moved
 BLIND_TIMEOUT_S = 30.0
 PIECES = 32                          # in what a transaction may keep in memory
 
@@ -41,14 +37,6 @@ def attach(store: LocalStore, router: Router) -> Routing:
     return routing
 
 
-class _Fetched(threading.local):
-    """The rows that a thread has fetched at its latest snapshot. They cannot change."""
-
-    def __init__(self) -> None:
-        self.snapshot = self.bytes = 0
-        self.rows: dict[bytes, bytes | None] = {}
-
-
 class Routing:
     """All keys are internal keys, and a snapshot of 0 is the present. Any thread may call any method."""
 
@@ -57,20 +45,12 @@ class Routing:
         self.rules = Rules(store.engine)
         self.piece_bytes = store.transaction_bytes // PIECES
         self._engine = store.engine
-        self._fetched = _Fetched()
+        self.fetching = Fetching(router, self.rules, {})
         store.engine.installer = weakref.WeakMethod(self._commit_large)
 
     def present(self) -> int:
         """A timestamp after every commit that this thread knows of."""
         return max(self.now() & ~1, self.rules.newest())
-
-    def _again(self, work: Callable[[], T]) -> T:
-        for _ in range(MOVES):
-            try:
-                return work()
-            except TreesMoved:
-                continue
-        raise RetryableConflict("the groups of the cluster are being split; try again")
 
     def _division(self, snapshot: int) -> Division:
         return Division(self.rules, self.router.owners(), snapshot, {})
@@ -79,67 +59,28 @@ class Routing:
 
     def read(self, key: bytes, snapshot: int) -> bytes | Literal[False] | None:
         """The key's value; False: it lies in the root."""
-        fetched = self._fetched
-        if fetched.snapshot == snapshot and (value := fetched.rows.get(key, False)) is not False:
-            return value
-        if key[:1] == TABLES and self.rules.of(id_of(key), snapshot or self.rules.newest()) is None:
-            return False
-        return self._fetch([key], snapshot or self.present()).get(key, False)
+        return self.fetching.read(key, snapshot or self.present())
 
     def prefetch(self, keys: Iterable[bytes], snapshot: int) -> None:
         """Fetches these rows in one trip, for reads by this thread that follow."""
-        fetched, snapshot = self._fetched, snapshot & ~1
-        known = fetched.rows if fetched.snapshot == snapshot and fetched.bytes <= FETCHED_BYTES else {}
-        if wanted := [key for key in keys if key not in known]:
-            self._fetch(wanted, snapshot)
-
-    def _fetch(self, keys: list[bytes], snapshot: int) -> dict[bytes, bytes | None]:
-        """The rows of those keys that lie in groups."""
-        rows = self._again(partial(self._ask_for_keys, keys, snapshot))
-        fetched = self._fetched
-        if fetched.snapshot != snapshot or fetched.bytes > FETCHED_BYTES:
-            fetched.snapshot, fetched.bytes, fetched.rows = snapshot, 0, {}
-        fetched.rows.update(rows)
-        fetched.bytes += sum([ROW_BYTES + len(key) + len(value or b"") for key, value in rows.items()])
-        return rows
-
-    def _ask_for_keys(self, keys: list[bytes], snapshot: int) -> dict[bytes, bytes | None]:
-        shares = self._division(snapshot).reads(encode([(key, None) for key in keys]))
-        rows: dict[bytes, bytes | None] = dict.fromkeys(keys)
-        for key, _, _ in decode(shares.pop(ROOT, (b"",))[0]):
-            rows.pop(key, None)
-        requests = [(group, encode_request(Read.KEYS, trees, snapshot, 0, batch))
-                    for group, (batch, trees, _) in shares.items()]
-        for answer in self.router.read(requests) if requests else ():
-            for key, value, _ in decode(answer):
-                rows[key] = value
-        return rows
-
-    def _trees_of(self, start: bytes, stop: bytes, snapshot: int) -> int:
-        trees = self.rules.trees_of(start, stop, snapshot)
-        return trees if self.router.owners() else IN_ROOT
+        self.fetching.prefetch(keys, snapshot & ~1)
 
     def scan(self, start: bytes, stop: bytes, is_reverse: bool, limit: int | None, snapshot: int
-             ) -> tuple[int, list[Callable[[], bytes]] | None, bool]:
-        """(the snapshot; for each group that may have rows of the range, what fetches them, or None; whether the root
-        may have some)"""
+             ) -> tuple[int, Fetchers | None, bool]:
+        """The snapshot, and what Fetching.scan() returns."""
         snapshot = snapshot or self.present()
-        trees = self._trees_of(start, stop, snapshot & ~1)
-        if trees == IN_ROOT or start >= stop:
-            return snapshot, None, True
-        pages = Pages(self.router, trees & ALL_TREES, start, stop, is_reverse, limit, snapshot & ~1)
-        return snapshot, pages.fetchers(), trees & IN_ROOT != 0
+        return snapshot, *self.fetching.scan(start, stop, is_reverse, limit, snapshot & ~1)
 
     def changed_since(self, timestamp: int, start: bytes, stop: bytes) -> bool:
         """Whether the range has changed outside the root, or may yet change for a snapshot that this node has."""
         def ask() -> bool:
-            groups = groups_of(self._trees_of(start, stop, newest) & ALL_TREES, self.router.owners())
+            groups = groups_of(self.fetching.trees_of(start, stop, newest) & ALL_TREES, self.router.owners())
             return bool(groups) and any(self.router.read([
                 (group, encode_request(Read.CHANGED, trees, newest, timestamp, encode_range(start, stop)))
                 for group, trees in groups.items()]))
 
         newest = self.rules.newest()
-        return self.rules.changed_since(timestamp, start, stop) or self._again(ask)
+        return self.rules.changed_since(timestamp, start, stop) or again(ask)
 
     def holder(self, key: bytes, other_than: int) -> int | None:
         """As Engine.holder(); None: the engine knows."""
@@ -150,7 +91,7 @@ class Routing:
             (answer,) = self.router.read([(group, encode_request(Read.HOLDER, trees, 0, other_than, batch))])
             return int.from_bytes(answer, "little")
 
-        return None if not key or (not self._engine.has_rules and leads(self._engine)) else self._again(ask)
+        return None if not key or (not self._engine.has_rules and leads(self._engine)) else again(ask)
 
     # ---------------------------------------------------------------- writing
 
@@ -166,7 +107,7 @@ class Routing:
 
     def settle(self, core: TransactionCore) -> int | None:
         """As TransactionCore.settle(); None: the engine does it."""
-        return self._again(partial(self._settle, core))
+        return again(partial(self._settle, core))
 
     def _settle(self, core: TransactionCore) -> int | None:
         transaction = self._coordinated(core)

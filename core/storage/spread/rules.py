@@ -68,6 +68,10 @@ class Rules:
             self._wait_at_gate(number, gate)
         return rule
 
+    def is_spread(self, number: int) -> bool:
+        """Whether the id has a rule now."""
+        return self._find(number, self.newest())[0] is not None
+
     def _find(self, number: int, snapshot: int) -> _Found:
         changed_ts, changes = rules_state(self._engine)
         seen, known = self._newest

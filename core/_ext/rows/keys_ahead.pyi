@@ -1,0 +1,11 @@
+"""The keys that the row writer will look up in groups, fetched for many rows at once."""
+from collections.abc import Iterable
+from typing import TypeVar
+
+from phantomdb.core._ext.rows.row_writer import RowWriter
+from phantomdb.core._ext.rows.write_rules import Operation
+
+_R = TypeVar("_R", bound=tuple[object, ...])
+
+def with_keys_ahead(writer: RowWriter, operation: Operation, source: Iterable[_R]) -> Iterable[_R]:
+    """The same source rows of a change; what they need of groups is fetched before they are given."""

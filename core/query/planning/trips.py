@@ -1,0 +1,63 @@
+"""Which groups an access to a spread table asks, and what that costs beside its rows."""
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from phantomdb.core.catalog.keys import ROWS_PREFIX
+from phantomdb.core.query import plan
+from phantomdb.core.storage.spread.pages import groups_of
+from phantomdb.core.storage.spread.router import ALL_TREES
+from phantomdb.core.tables.spread_rules import hashed_positions
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.planning.access import Access
+    from phantomdb.core.storage.spread.routing import Routing
+    from phantomdb.core.tables.layout import TableLayout
+
+# In rows of a scan. Many keys and ranges share a trip (core/storage/spread/fetching.py); this is what remains for each.
+KEY_COST = 10.0
+RANGE_COST = 25.0                        # in each group that is asked
+
+
+class Trips:
+    """Of one spread table."""
+
+    def __init__(self, routing: Routing, layout: TableLayout) -> None:
+        self._routing, self._layout = routing, layout
+        self.group_count = len(set(routing.router.owners()))
+
+    def _is_in_one(self, access: Access) -> bool:
+        positions = hashed_positions(self._layout.table, access.index)
+        return bool(positions) and max(positions) < len(access.equal)
+
+    def cost(self, access: Access) -> float:
+        rows = 0.0 if access.index is None else access.read_rows * KEY_COST
+        if access.is_unique:
+            return rows + access.read_rows * KEY_COST
+        starts = 1
+        for choice in access.choices:
+            starts *= len(choice.items)
+        return rows + starts * RANGE_COST * (1 if self._is_in_one(access) else self.group_count)
+
+    def describe(self, access: Access | None = None) -> str:
+        """For EXPLAIN. None: the whole table is read."""
+        if access is None or not self._is_in_one(access):
+            return f"all {self.group_count}"
+        values = [value.value for value in access.equal if isinstance(value, plan.Literal)]
+        if len(values) < len(access.equal):
+            text = f"1 of {self.group_count}{' for each value' if access.choices else ''}"
+        else:
+            keys = self._layout.keys if access.index is None else self._layout.index(access.index.id).keys
+            start, stop = (bytes((ROWS_PREFIX,)) + bound for bound in keys.range(values))
+            trees = self._routing.rules.trees_of(start, stop, self._routing.rules.newest()) & ALL_TREES
+            numbers = ", ".join(map(str, groups_of(trees, self._routing.router.owners())))
+            text = f"1 of {self.group_count} (group {numbers})"
+        is_apart = access.index is not None and hashed_positions(self._layout.table, access.index, with_row=True) == ()
+        return text + (", then that of each row" if is_apart else "")
+
+
+def trips_of(routing: Routing | None, layout: TableLayout) -> Trips | None:
+    """None: the table lies in the root."""
+    if routing is None or not routing.rules.is_spread(layout.table.id):
+        return None
+    return Trips(routing, layout)
