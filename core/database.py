@@ -24,6 +24,7 @@ from phantomdb.core.transactions import Transaction
 
 if TYPE_CHECKING:
     from phantomdb.core.frontend_types import GraphqlResponse
+    from phantomdb.core.notifications.hub import Listener
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.live import LiveQuery
     from phantomdb.core.query.result import Result
@@ -276,6 +277,12 @@ class Database(Resource):
         from phantomdb.core.tables.live import ChangeStream
         table_ids = None if tables is None else self.queries.table_ids(tables)
         return ChangeStream(self.queries.live, table_ids, since, timeout_s)
+
+    def listen(self, *channels: str, timeout_s: float | None = None) -> Listener:
+        """Subscribes to what NOTIFY and pg_notify() send on these channels from now on. Iterate over it (in asyncio
+        with phantomdb.aio.each()), and end it with close(). Iteration ends after `timeout_s` without a notification."""
+        from phantomdb.core.notifications.hub import Listener
+        return Listener(self.queries, "main", channels, None, timeout_s)
 
     def live(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> LiveQuery:
         """Subscribes to the result of a SQL query. The first update is the whole result; later ones say what commits

@@ -42,6 +42,7 @@ PARSED_MAX, PARSED_BYTES_MAX = 256, 20_000                   # unnamed statement
 _QUERY, _FUNCTION_CALL, _SYNC, _FLUSH, _COPY_DATA, _COPY_DONE, _COPY_FAIL = b"QFSHdcf"
 _READY = {status: message(b"Z", status) for status in (b"I", b"T", b"E")}
 _FATAL = (DatabaseClosed, FeedLost, NotLeader, SessionTerminated)
+_ENDINGS = ("COMMIT", "END", "ROLLBACK", "ABORT")
 _COUNTED = {"SELECT", "UPDATE", "DELETE", "MERGE", "COPY", "FETCH", "MOVE"}
 
 
@@ -128,7 +129,8 @@ class Backend:
         """Called when all complete messages have been handled."""
         if self.has_notifications:
             self._reports.notifications(waits=False)
-        self.quick.is_ready = self._is_idle and not self._session.is_failed and self._output.encoding == "utf-8"
+        self.quick.is_ready = self._is_idle and self._output.encoding == "utf-8" and not (
+            self._session.is_failed or self._has_waiting_portals)
 
     def close(self) -> None:
         self._drop_copy()
@@ -224,11 +226,7 @@ class Backend:
             raise ProtocolViolation
         portal_name, name, formats, raw, result_formats = fields
         names = Fields(portal_name + b"\0" + name + b"\0", self._output.encoding)
-        work = partial(self._open, names.text(), names.text(), raw, (formats, result_formats))
-        if portal_name:                                      # its query runs now
-            self._host.run("query", work)
-        else:
-            work()
+        self._open(names.text(), names.text(), raw, (formats, result_formats))
         self._output.put(BIND_COMPLETE)
 
     def _open(self, portal_name: str, name: str, raw: list[bytes | None], formats: tuple[bytes, bytes]) -> None:
@@ -244,8 +242,7 @@ class Backend:
         if (deeper := prepared.for_values(sql, values)) is not None:
             description, form = deeper, RowFormat(deeper.columns, formats[1], encoding)
         portal = Portal(prepared, description, values, form, formats)
-        if portal_name and not prepared.is_empty:
-            portal.cursor = sql.open_cursor(portal_name, description, values)
+        portal.awaits_cursor = bool(portal_name) and not prepared.is_empty and sql.is_query(description.statement)
         self._portals[portal_name] = portal
 
     def _portal(self, name: str) -> Portal | None:
@@ -299,18 +296,27 @@ class Backend:
         name, limit = fields.text(), max(fields.number(INT32), 0)
         fields.end()
         portal = self._portal(name)
-        if portal is None or portal.cursor is not None:
+        if portal is None or portal.cursor is not None or portal.awaits_cursor:
             self._host.run("query", partial(self._fetch, name, portal.form if portal else self._declared(name), limit))
         elif portal.prepared.is_empty:
             self._output.put(EMPTY_QUERY)
         else:
             self._request(portal.description.statement, partial(self._run_portal, portal, limit))
 
+    def _open_cursors(self) -> None:
+        """Runs the queries of named portals. That waits for their first Execute, or for another statement: they must
+        not see its changes, and it may be a FETCH of them."""
+        for name, portal in self._portals.items():
+            if portal.awaits_cursor:
+                portal.awaits_cursor = False
+                portal.cursor = self._sql.open_cursor(name, portal.description, portal.values)
+
     def _fetch(self, name: str, form: RowFormat, limit: int) -> None:
-        cursor = self._sql.cursor(name)
-        assert cursor is not None
         if self._session.is_failed:
             raise TransactionAborted
+        self._open_cursors()
+        cursor = self._sql.cursor(name)
+        assert cursor is not None
         require_types(form, cursor.columns[1])
         count = self._send(form, lambda size: cursor.fetch(cursor.move("FETCH_FORWARD", size)), limit)
         if limit and count == limit:
@@ -347,10 +353,16 @@ class Backend:
     # ---------------------------------------------------------------- what both have
 
     def _request(self, statement: Statement, work: Callable[[], None]) -> None:
+        if self._has_waiting_portals and not self._session.is_failed and statement.word not in _ENDINGS:
+            self._host.run("query", self._open_cursors)
         if statement.word == "COPY":
             self._host.run("copy", work, "transfer")
         else:
             self._host.run("query", work)
+
+    @property
+    def _has_waiting_portals(self) -> bool:
+        return bool(self._portals) and any(portal.awaits_cursor for portal in self._portals.values())
 
     def _commit(self) -> None:
         if self._sql.is_implicit:

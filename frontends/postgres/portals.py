@@ -117,4 +117,5 @@ class Portal:
         self.prepared, self.description, self.values, self.form, self.formats = (
             prepared, description, values, form, formats)
         self.result: Result | None = None
+        self.awaits_cursor = False                           # it is a named query that has not run yet
         self.cursor: Cursor | None = None

@@ -134,7 +134,7 @@ def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parame
     cursor = sql.stream(query, lambda stream: Cursor(
         stream, session.engine.workspace, is_held=is_held, is_scrollable=not options & _NO_SCROLL, table=table),
         parameters)
-    cursor.is_binary, cursor.text = bool(options & _BINARY), query.text
+    cursor.is_binary, cursor.text = bool(options & _BINARY), query.text.rstrip()
     if session.in_transaction or cursor.outlives(is_committed=True):
         session.cursors[name] = cursor
     return cursor

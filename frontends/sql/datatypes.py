@@ -77,6 +77,8 @@ def _element(type_name: Node, names: Names | None) -> Type:
     name, position = name_of_type(type_name), type_name.get("location")
     if "typmods" not in type_name and name in _BY_NAME and name != "bit":
         return _BY_NAME[name]
+    if name[:1] == "_" and name[1:] in _BY_NAME:             # the catalog's name of an array type
+        return v.array(_BY_NAME[name[1:]])
     modifiers = modifiers_of(type_name)
     if name == "interval" and last_field(modifiers, position) != "second":
         raise FeatureNotSupported("interval with only some fields; all have months to microseconds", position=position)

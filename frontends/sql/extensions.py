@@ -24,7 +24,7 @@ from phantomdb.core._ext.text import sql_text
 from phantomdb.core.query.errors import SyntaxFailure, UndefinedParameter
 
 MAX_PARAMETERS = 65_535
-# Marks placeholders in names and texts for the parser; users' texts may not contain it.
+# Marks placeholders in names and texts for the parser; statements that have such may not contain it.
 MARK = "\x01"
 SPREAD = MARK + "spread"
 

@@ -44,6 +44,7 @@ _STACK_BYTES, _STACK_BYTES_PER_CHARACTER = 8 << 20, 256
 # The kinds of nodes that change rows, with their tags; the first words of definitions.
 CHANGES = {"InsertStmt": "INSERT", "UpdateStmt": "UPDATE", "DeleteStmt": "DELETE", "MergeStmt": "MERGE"}
 DEFINITIONS = {"CREATE", "ALTER", "DROP", "COMMENT", "TRUNCATE", "REFRESH", "REINDEX", "GRANT", "REVOKE", "REASSIGN"}
+_WITHOUT_MARKS = {"", "SELECT", "WITH", "VALUES", "DECLARE", "EXECUTE", "CALL", "NOTIFY", *CHANGES.values()}
 
 
 def parsed(parser: Callable[[str], list[Node]], text: str) -> list[Node]:
@@ -301,14 +302,21 @@ def split(text: str) -> list[Statement]:
     """The statements of a text; a comment alone is not a statement."""
     if len(text) > MAX_TEXT_CHARACTERS:
         raise StatementTooComplex(f"a statement may have {MAX_TEXT_CHARACTERS} characters, not {len(text)}")
-    if "\x00" in text or MARK in text:
-        raise SyntaxFailure("a statement may not contain the characters U+0000 and U+0001")
+    if "\x00" in text:
+        raise SyntaxFailure("a statement may not contain the character U+0000")
     try:
         spans = sql_text.statements(text)
     except UnicodeEncodeError as error:
         raise CharacterNotInRepertoire("half a surrogate pair is not a character", position=error.start + 1) from None
-    if text.isascii():
-        return [Statement(text[start:stop], start) for start, stop in spans]
+    statements = [Statement(text[start:stop], start) for start, stop in spans] if text.isascii() else _cut(text, spans)
+    # Drivers that put values into the text may send any character in a query or a change.
+    if MARK in text and any(MARK in one.text and one.word not in _WITHOUT_MARKS for one in statements):
+        raise SyntaxFailure("only queries and changes of rows may contain the character U+0001; write E'\\001'")
+    return statements
+
+
+def _cut(text: str, spans: list[tuple[int, int]]) -> list[Statement]:
+    """`spans` count bytes."""
     data = text.encode()
     result, characters, counted = [], 0, 0
     for start, stop in spans:

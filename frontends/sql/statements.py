@@ -237,11 +237,9 @@ class Statements:
 
     # ---------------------------------------------------------------- cursors and COPY
 
-    def open_cursor(self, name: str, description: Description, values: Sequence[Any]) -> Cursor | None:
-        """A cursor for the rest of the transaction, as DECLARE makes it. None: the statement is not a query."""
+    def open_cursor(self, name: str, description: Description, values: Sequence[Any]) -> Cursor:
+        """A cursor of a query for the rest of the transaction, as DECLARE makes it."""
         statement = description.statement
-        if not self.is_query(statement):
-            return None
         self.begin()
         query = statement.inner(statement.node)
         query.text += " "                                    # plans are found by text, and a cursor's has more columns
@@ -279,7 +277,7 @@ class Statements:
                 range(len(description.parameters))):
             return shortcut
         # The client has been told nothing that a new plan could change, so this never needs to give up.
-        order = [shortcut.places.index(key) for key in range(len(shortcut.places))]
+        order = sorted(range(len(shortcut.places)), key=shortcut.places.__getitem__)
         return shortcut._replace(run=lambda _, values: self.run(description, [values[place] for place in order]))
 
     def text_shortcut(self, text: str) -> Shortcut | None:

@@ -67,6 +67,7 @@ SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
         ("DECLARE c CURSOR FOR SELECT id FROM t WHERE id > $1", []), ("SHOW ALL", []), ("SELECT ?", []),
         ("SELECT :name", []), ("SELECT 1; SELECT 2", []), ("SELECT nothing FROM t", []),
         ("WITH gone AS (DELETE FROM t WHERE id = $1 RETURNING name) SELECT * FROM gone", [])]],
+    "any character in a text": [query("SELECT '\x01\x02' AS a"), query("INSERT INTO t VALUES (4, '\x01') RETURNING *")],
     "no other parameters": [query("SELECT ?"), query("SELECT $1"), query("""SELECT '{"a": 1}'::jsonb ? 'a' AS b""")],
     "values": thrice(*[run(BY_ID, value, **more) + SYNC for value, more in [
         (b"3", {}), (None, {}), (b" +2 ", {}), (b"-1", {}), (b"x", {}), (b"", {}), (b"3000000000", {}), (b"\xff", {}),
@@ -97,6 +98,7 @@ SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
     "portals are cursors": [
         BEGIN, parse(ALL, "s") + bind(name="s", portal="p") + bind(name="s", portal="q", results=[1]) + SYNC,
         query("DELETE FROM t"), execute("p", 1) + execute("q", 2) + SYNC, query("MOVE 1 IN p"), query("FETCH ALL p"),
+        parse("SELECT 1 / count(*) FROM t") + bind(portal="never") + close("P", "never") + SYNC,
         query("DECLARE c CURSOR FOR SELECT 7 AS n"), describe("P", "c") + execute("c") + SYNC,
         query("DECLARE b BINARY CURSOR FOR SELECT 7 AS n; FETCH b"), query("CLOSE p"), query("SAVEPOINT a"),
         execute("p") + SYNC, query("ROLLBACK TO a"), bind(name="s", portal="q") + SYNC, query("ROLLBACK"),

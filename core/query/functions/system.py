@@ -17,6 +17,7 @@ from phantomdb.core.query.functions.registry import Like, Volatility
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NAME, TEXT, TIMESTAMPTZ, UUID_TYPE, Kind, Type, array
 from phantomdb.core.version import __version__
 
+_NOTHING = Type(Kind.TEXT, alias="void")                     # an empty text, which clients see as void
 _STARTED = datetime.datetime.now(datetime.UTC)
 
 
@@ -140,9 +141,8 @@ def _lock_functions(mode: str) -> None:
             def attempt(*numbers: int, is_local: bool = bool(scope)) -> bool:
                 return _locks().take(numbers, is_shared=is_shared, is_local=is_local, waits=False)
 
-            _session(f"pg_advisory_{scope}lock{mode}", TEXT, wait, f"waits for a lock on a number and holds it {until}",
-                     arguments,
-                     volatility=Volatility.VOLATILE)
+            _session(f"pg_advisory_{scope}lock{mode}", _NOTHING, wait,
+                     f"waits for a lock on a number and holds it {until}", arguments, volatility=Volatility.VOLATILE)
             _session(f"pg_try_advisory_{scope}lock{mode}", BOOL, attempt,
                      f"takes a lock on a number if it is free, {until}; false: it is not free",
                      arguments, volatility=Volatility.VOLATILE)
@@ -157,7 +157,7 @@ def _unlock_all() -> str:
 
 _lock_functions("")
 _lock_functions("_shared")
-_session("pg_advisory_unlock_all", TEXT, _unlock_all, "releases all locks of the session",
+_session("pg_advisory_unlock_all", _NOTHING, _unlock_all, "releases all locks of the session",
          volatility=Volatility.VOLATILE)
 
 
@@ -219,8 +219,8 @@ def _sleep(seconds: float) -> str:
 
 
 _session("current_query", TEXT, _query, "the text of the current request")
-_session("setseed", TEXT, _seed, "restarts the series of random(), for queries of the row executor", (DOUBLE,),
+_session("setseed", _NOTHING, _seed, "restarts the series of random(), for queries of the row executor", (DOUBLE,),
          volatility=Volatility.VOLATILE)
 _session("pg_is_in_recovery", BOOL, lambda: False, "false: sessions can write, or name the node that can")
 _session("getdatabaseencoding", TEXT, lambda: "UTF8", "UTF8")
-_session("pg_sleep", TEXT, _sleep, "waits for n seconds", (DOUBLE,), volatility=Volatility.VOLATILE)
+_session("pg_sleep", _NOTHING, _sleep, "waits for n seconds", (DOUBLE,), volatility=Volatility.VOLATILE)

@@ -57,6 +57,7 @@ def raising(level: int, condition: str | None, message: str | None, values: Sequ
         error = RaisedException(given.get("message", code), detail=given.get("detail"), table=given.get("table"),
                                 constraint=given.get("constraint"), column=given.get("column"))
         error.sqlstate, error.hint = sqlstate_of(code), given.get("hint")                 # type: ignore[misc]
+        error.args = (given.get("message", code),)           # whole, however long: programs pass documents in it
         raise error
     return run
 

@@ -1,0 +1,72 @@
+"""Every node of a cluster takes PostgreSQL's clients, and notifications reach them all."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import ExitStack, closing
+from pathlib import Path
+from typing import Any
+
+import psycopg
+import pytest
+from servers import Nearby, are_equal, eventually
+from waiting import PATIENCE_S, until
+
+import phantomdb
+from phantomdb.protocol.questions import ask, nodes_at
+
+
+@pytest.fixture
+def nodes(tmp_path: Path) -> Iterator[list[Nearby]]:
+    """Three that vote; the first leads."""
+    with ExitStack() as stack:
+        started: list[Nearby] = []
+        for number in (1, 2, 3):
+            started.append(stack.enter_context(closing(Nearby(tmp_path / str(number), started[0].address if started
+                                                              else None))))
+        eventually(lambda: are_equal(started[0], 3))
+        yield started
+
+
+def connect(node: Nearby) -> closing[psycopg.Connection[Any]]:
+    return closing(psycopg.connect(f"postgresql://any@{node.address}/main", autocommit=True))
+
+
+def test_each_node_sees_what_the_others_have_committed(nodes: list[Nearby]) -> None:
+    with ExitStack() as stack:
+        clients = [stack.enter_context(connect(node)) for node in nodes]
+        clients[2].execute("CREATE TABLE t (id integer PRIMARY KEY, n integer)")
+        with clients[1].cursor().copy("COPY t FROM STDIN") as copy:
+            copy.write_row((1, 0))
+        for client in clients:
+            client.execute("LISTEN a")
+        for number in range(9):
+            with clients[number % 3].transaction():
+                clients[number % 3].execute("UPDATE t SET n = n + 1 WHERE id = %s", [1])
+                clients[number % 3].execute("SELECT pg_notify('a', %s)", [str(number)])
+            for client in clients:
+                assert client.execute("SELECT n FROM t WHERE id = %s", [1]).fetchall() == [(number + 1,)]
+        for client in clients:
+            assert [one.payload for one in client.notifies(timeout=PATIENCE_S, stop_after=9)] == list("012345678")
+
+
+def test_a_new_leader_ends_sessions_and_no_listener_of_a_program(nodes: list[Nearby]) -> None:
+    with connect(nodes[0]) as leaders, connect(nodes[2]) as followers, phantomdb.connect(
+            "phantomdb://" + ",".join(node.address for node in nodes)) as db, db.listen("a") as listener:
+        leaders.execute("CREATE TABLE t (id integer PRIMARY KEY); NOTIFY a, 'before'")
+        for number, client in enumerate((leaders, followers)):
+            client.execute(f"BEGIN; INSERT INTO t VALUES ({number}); NOTIFY a, 'lost'")
+        assert ask(nodes_at(nodes[0].address), "transfer", 2) == 2
+        for client in (leaders, followers):
+            with pytest.raises(psycopg.OperationalError):
+                client.execute("COMMIT")
+
+        def notifies() -> bool:
+            try:
+                with connect(nodes[0]) as again:
+                    assert again.execute("TABLE t").fetchall() == []
+                    return bool(again.execute("NOTIFY a, 'after'"))
+            except psycopg.errors.CannotConnectNow:          # it has not heard of the new leader yet
+                return False
+
+        until(notifies)
+        assert [listener.next(PATIENCE_S).payload for _ in range(2)] == ["before", "after"]
