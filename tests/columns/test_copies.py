@@ -192,6 +192,20 @@ def test_earlier_moments_use_key_index_or_copy(db: phantomdb.Database) -> None:
     assert by_copy(db, f"SELECT sum(t.a - old.a) FROM t JOIN (SELECT id, a FROM t {then}) old USING (id)") == [(4,)]
 
 
+@pytest.mark.parametrize("has_own_writes", [False, True])
+def test_row_security_holds(db: phantomdb.Database, has_own_writes: bool) -> None:
+    """A condition of the user that failed for a hidden row would tell its value."""
+    db.sql("INSERT INTO t VALUES (0, 0, 'secret'); CREATE ROLE member; GRANT ALL ON t TO member;"
+           "ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON t USING (id % 10000 > 0)")
+    assert by_copy(db) == [(ROWS + 1, ROWS)]
+    sql, served = session_of(db), db.queries.copies.all()[0].served_count
+    sql.execute(f"SET ROLE member; BEGIN{'; UPDATE t SET a = 1 WHERE id = 1' * has_own_writes}")
+    for condition in ("TRUE", "s::int > 0", "1 / a = 1"):
+        assert ask(db, f"{SUM} WHERE {condition}", sql) == TOTAL
+    assert ask(db, "SELECT count(*), min(id) FROM t", sql) == [(ROWS, 1)]
+    assert db.queries.copies.all()[0].served_count == served + 4
+
+
 def test_expired_rows_are_hidden(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE seen (id int PRIMARY KEY, at timestamptz)")
     db.sql("INSERT INTO seen SELECT i, now() - i * interval '1 hour' FROM generate_series(1, 100) AS g(i)")
