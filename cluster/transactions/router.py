@@ -15,7 +15,7 @@ from phantomdb.cluster.transactions.service import Transactions
 from phantomdb.core import stopping
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, NotLeader, RetryableConflict
 from phantomdb.core.storage.spread import routing
-from phantomdb.core.storage.spread.router import NotNow, TreesMoved, Work
+from phantomdb.core.storage.spread.router import NotNow, TreesMoved, Work, WouldBlock
 from phantomdb.core.storage.store import LocalStore
 
 T = TypeVar("T")
@@ -107,6 +107,9 @@ class ClusterRouter:
             raise RetryableConflict("a group was split while the transaction committed; run it again") from None
 
     def _wait(self, work: tasks.Work[T]) -> T:
+        if not stopping.thread.may_wait:
+            work.close()
+            raise WouldBlock
         try:
             return self._transactions.wait(work)
         except NoAnswer as error:

@@ -14,11 +14,12 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from phantomdb.client.dialing import Dialer, Watch
+from phantomdb.client.routes import Routes
 from phantomdb.client.states import LOST_BLOCK, NONE, ConnectionState, SessionState
 from phantomdb.client.texts import Effect, may_write
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, InvalidArgument, PhantomError
 from phantomdb.core.values import Type
-from phantomdb.protocol.answers import Documents, Done, Failure, Rows
+from phantomdb.protocol.answers import Documents, Done, Failure, Rows, State
 from phantomdb.protocol.drivers import Driver
 from phantomdb.protocol.errors import (
     STATE_LOST,
@@ -40,10 +41,10 @@ SESSION_BYTES = 16
 
 IDLE, CALLING, CLOSED, FORKED = ConnectionState              # a global is quicker than a member
 Message = list[Any]                      # an answer with its call's number; protocol/answers.py names the fields
-_FAILURE = Failure.status
+_FAILURE, _NEW_ROUTES = Failure.status, int(State.NEW_ROUTES)
 _OF_THE_SOCKET = frozenset(("next", "item", "snapshot"))     # these name what has ended with it
 _READING = frozenset(("find", "explain", "timestamp", "subscribe", "outcome", "begin", "isolation", "database",
-                      "upload", "download", "export", "written"))
+                      "upload", "download", "export", "written", "route", "collection_route"))
 _CONTROL = (Effect.BEGINS, Effect.COMMITS, Effect.ROLLS_BACK)
 _ISOLATION = "default_transaction_isolation"
 
@@ -60,7 +61,10 @@ class Connection:
     """Makes one call at a time: callers hold its `turn`, a lock of its driver. It connects with open() or its first
     call."""
 
-    def __init__(self, dialer: Dialer, driver: Driver) -> None:
+    def __init__(self, dialer: Dialer, driver: Driver, routes: Routes, *, is_routed: bool = False) -> None:
+        """`is_routed`: its calls were sent to it by their route."""
+        self._routes, self.routes = routes, None if is_routed else routes
+        self.delegate: Connection | None = None              # runs this session's call at another node
         self._dialer, self.driver, self.turn = dialer, driver, driver.new_turn()
         self.state, self.session = IDLE, SessionState()
         self.identity = os.urandom(SESSION_BYTES)
@@ -85,6 +89,16 @@ class Connection:
     def is_plain(self) -> bool:
         """Whether it is idle and holds nothing, so that another thread or task may have it."""
         return self.state is IDLE and not (self._abandoned or self.results) and self.session.is_plain
+
+    @property
+    def has_unanswered(self) -> bool:
+        """Whether a call that nobody waits for may still be running; later ones must follow it."""
+        return bool(self._abandoned) or self._is_in_doubt
+
+    @property
+    def address(self) -> str | None:
+        """Of its node, as the cluster names it."""
+        return None if self.transport is None else self._welcome.address
 
     @property
     def running(self) -> int:
@@ -121,6 +135,8 @@ class Connection:
         self.transport, self.version = transport, self._welcome.version
         self._patience = Watch(self._dialer, self.driver, self._welcome).wait
         session.reported = 0
+        if self._welcome.is_spread and not self._routes.are_used:
+            self._routes.renew()
         try:
             if not self.is_open:                             # another thread has closed it meanwhile
                 raise DatabaseClosed
@@ -235,6 +251,8 @@ class Connection:
         self.notices = rows.notices
         if rows.state != self.session.reported:
             self.session.report(rows.state)
+        if rows.state & _NEW_ROUTES:
+            self._routes.renew()
         if rows.settings is not None:
             self.session.settings = rows.settings
 
@@ -309,7 +327,9 @@ class Connection:
 
     def interrupt(self) -> None:
         """Stop the running call, if any; its caller gets the error. Any thread may call this."""
-        if (number := self.running) and (transport := self.transport) is not None:
+        if (delegate := self.delegate) is not None:
+            delegate.interrupt()
+        elif (number := self.running) and (transport := self.transport) is not None:
             with contextlib.suppress(ConnectionLost):
                 transport.send([0, "cancel", number])
 

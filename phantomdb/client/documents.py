@@ -32,6 +32,9 @@ C = TypeVar("C", bound="Collection")
 Pipeline = Sequence[Mapping[str, Any]]
 Arguments = tuple[Any, ...]
 _BULK = ("insert_many", "bulk_write")
+# The methods whose first argument may have the _id of their one document.
+_OF_ONE = frozenset(("insert_one", "find_one", "update_one", "replace_one", "delete_one", "find_one_and_update",
+                     "find_one_and_replace", "find_one_and_delete"))
 
 
 # -------------------------------------------------------------------- operations
@@ -47,7 +50,12 @@ async def _call(connection: Connection, collection: str | None, method: str, arg
                 named: dict[str, Any], explain: Callable[[], Document] | None = None) -> Any:
     if "collation" in named:                                 # PyMongo's class, or a dict
         named["collation"] = getattr(named["collation"], "document", named["collation"])
-    answer = await _sent(connection, "documents", collection, method, arguments, named, is_bulk=method in _BULK)
+    call = "documents", collection, method, arguments, named
+    if (routes := connection.routes) is not None and routes.are_used and collection is not None and (
+            method in _OF_ONE and arguments and isinstance(arguments[0], dict) and "_id" in arguments[0]):
+        answer = await routes.run(_sent, connection, (collection,), (arguments[0]["_id"],), *call)
+    else:
+        answer = await _sent(connection, *call, is_bulk=method in _BULK)
     if answer[1] != answers.Documents.status:
         return answers.Done.value_of(answer)
     documents: Paged[Document] = Paged.of(connection, answer)

@@ -11,6 +11,7 @@ from collections import deque
 from phantomdb.client import pages
 from phantomdb.client.connection import CALLING, GO_ON_TIMEOUT_S, IDLE, LONGEST_PAUSE_S, PAUSE_S, Connection
 from phantomdb.client.dialing import Dialer, is_out_of_files
+from phantomdb.client.routes import Routes
 from phantomdb.client.servers import FolderServer
 from phantomdb.client.turns import Turns
 from phantomdb.core.errors import DatabaseClosed, PhantomError
@@ -25,8 +26,11 @@ IDLE_MAX = 100                           # connections that are kept for later
 class Pool:
     """Thread-safe without a lock, so that signal handlers and finalizers may use it."""
 
-    def __init__(self, target: Target, driver: Driver) -> None:
+    def __init__(self, target: Target, driver: Driver, routes: Routes | None = None) -> None:
+        """`routes`: those of the pool for which this one has the connections to one node."""
         self.target, self.driver, self._dialer = target, driver, Dialer(target)
+        self._is_routed = routes is not None
+        self._routes = routes or Routes(target, lambda target, routes: Pool(target, driver, routes))
         self.is_closed = False
         self._has_connected = False
         self.tables: set[str] = set()                        # names known to be tables, not collections
@@ -52,7 +56,7 @@ class Pool:
             return connection
         if self.is_closed:
             raise DatabaseClosed
-        connection = Connection(self._dialer, self.driver)
+        connection = Connection(self._dialer, self.driver, self._routes, is_routed=self._is_routed)
         self._all.add(weakref.ref(connection, self._all.discard))
         try:
             await self._open(connection)
@@ -87,7 +91,9 @@ class Pool:
             connection.close()
 
     def _connections(self) -> list[Connection]:
-        return [connection for reference in list(self._all) if (connection := reference()) is not None]
+        own = [connection for reference in list(self._all) if (connection := reference()) is not None]
+        pools = [] if self._is_routed else list(self._routes.pools.values())
+        return own + [connection for pool in pools for connection in pool._connections()]
 
     async def close(self, *, keeps_results: bool = False) -> None:
         """With `keeps_results`, the results that the program still has are fetched first, and stay readable."""

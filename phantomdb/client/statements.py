@@ -27,6 +27,13 @@ _CHANGES = ("INSERT", "UPDATE", "DELETE", "MERGE")           # tags
 
 async def sql(connection: Connection, text: str, parameters: Parameters = ()) -> Result:
     """Runs SQL, like Database.sql()."""
+    if (routes := connection.routes) is not None and routes.are_used and parameters and (
+            isinstance(parameters, list | tuple)):
+        return await routes.run(_sql, connection, text, parameters, text, parameters)
+    return await _sql(connection, text, parameters)
+
+
+async def _sql(connection: Connection, text: str, parameters: Parameters) -> Result:
     statement = connection.statements.get(text)
     try:
         if statement is None:

@@ -30,6 +30,7 @@ class State(IntFlag):
     # Version 2, inside a transaction:
     HOLDS_AFTER_END = 8                  # it has locks or prepared statements that even a rollback leaves
     HOLDS_AFTER_COMMIT = 16              # a commit may leave temporary objects, cursors or changed settings
+    NEW_ROUTES = 32                      # not of the session: tables have been spread, or groups have other leaders
 
 
 STATES = tuple(map(State, range(32)))    # by their numbers: calling an enum takes ten times as long
@@ -71,6 +72,7 @@ class Welcome(Struct):
     address: str | None = None           # this node's, as `nodes` has it
     leader: str | None = None            # the leader's; None from a node of an older version
     down: Sequence[str] = ()             # the nodes that do not answer this one
+    is_spread: bool = False              # the cluster has groups
     message_bytes_max: int = MESSAGE_BYTES_MAX
     has_roles: bool = False              # it has taken the greeting's role and claims
 

@@ -96,6 +96,8 @@ class Member:
         self.router = ClusterRouter(self.transactions, self.groups)
         self.router.attach(served.database.store)
         self._following = Following(self.transactions, self.node.root)
+        self.leadership_changes = 0                          # how often it has begun or stopped leading a group
+        self.node.watch(self._note_leadership)
         self._has_lost_follower = False
         Granting(self.transactions, self._note_lost_follower)
         self.comparison = Comparison(served, identity, self.node, self.gossip)
@@ -363,6 +365,9 @@ class Member:
                 upkeep.resume(term.first_ts)
             if has_lost:
                 upkeep.resume_builds()
+
+    def _note_leadership(self, _replica: object) -> None:
+        self.leadership_changes += 1
 
     def _note_lost_follower(self) -> None:
         self._has_lost_follower = True

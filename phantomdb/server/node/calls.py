@@ -29,10 +29,10 @@ from phantomdb.protocol.errors import described
 from phantomdb.protocol.types import type_to_wire
 from phantomdb.protocol.values import unpacked
 from phantomdb.server.admission.client import Kind
-from phantomdb.server.node import unreadable
+from phantomdb.server.node import routes, unreadable
 from phantomdb.server.node.paging import paged
 from phantomdb.server.node.placement import Placement
-from phantomdb.server.node.quick import QuickCalls
+from phantomdb.server.node.quick import QuickCalls, QuickPeer
 from phantomdb.server.node.receipts import Receipts
 from phantomdb.server.node.session_calls import SessionCalls
 from phantomdb.server.node.sessions import Holder
@@ -75,7 +75,7 @@ _DOCUMENTS = frozenset("""
     create_collection list_collection_names list_collections drop_collection command""".split())
 
 
-class Connection(Holder, Protocol):
+class Connection(Holder, QuickPeer, Protocol):
     """A connection, as far as its calls are concerned."""
 
     quick: QuickAnswers
@@ -93,7 +93,7 @@ class Calls(SessionCalls):
         super().__init__(server.database, peer.client)
         self._server, self._peer = server, peer
         self._takes_arrow = False
-        self._placement = Placement(server.home, self._end_with_term)
+        self.placement = Placement(server.home, self._end_with_term)
         self._settings: dict[str, str] = {}                  # of the session, as the client knows them
         self._texts: dict[str, int] = {}                     # statements that the client may name by a number
         self._by_number: list[str] = []
@@ -106,7 +106,7 @@ class Calls(SessionCalls):
         self._numbers = itertools.count(1)
         self._identity: bytes | None = None                  # of a session that another connection may resume
         self._window = 1
-        self._quick = QuickCalls(self, peer.quick, server.changes, peer)
+        self._quick = QuickCalls(self, peer.quick, server, peer)
         self._by_name: dict[str, Callable[..., Answer]] = {
             name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")}
 
@@ -137,9 +137,9 @@ class Calls(SessionCalls):
         thread.check = self._interruption.check              # until the next call that this thread runs
         home = self._server.home
         if name == "hello" and arguments and isinstance(arguments[0], dict):
-            self._placement.greet(arguments[0])
+            self.placement.greet(arguments[0])
         if name != "cluster":
-            self._placement.require()
+            self.placement.require()
         try:
             if self.receipts is not None and name in _CHANGING:
                 is_repeated = self.receipts.has(number)
@@ -153,8 +153,8 @@ class Calls(SessionCalls):
             raise error if home is None else home.named(error) from None
         finally:
             self.count_transaction(number)
-            if self._placement.is_loose and self._session is not None and self.state & State.HOLDS_STATE:
-                self._placement.bind()
+            if self.placement.is_loose and self._session is not None and self.state & State.HOLDS_STATE:
+                self.placement.bind()
 
     @staticmethod
     def _called(name: str, call: Callable[..., Answer], arguments: list[Any]) -> Wire:
@@ -196,7 +196,7 @@ class Calls(SessionCalls):
         """Close everything, in reverse order of the lines below. An error is raised only after all steps have run."""
         with contextlib.ExitStack() as ends:
             ends.callback(self.client.set_in_transaction, False)
-            ends.callback(self._placement.close)
+            ends.callback(self.placement.close)
             if self._identity is not None:
                 ends.callback(self._server.sessions.leave, self._identity, self._peer)
             if self._session is not None:
@@ -229,7 +229,7 @@ class Calls(SessionCalls):
         if (identity := greeting.get("session")) is not None:
             self._server.sessions.enter(identity, self._peer)
             self._identity, self._window = identity, greeting.get("window", 1)
-            resumes = greeting.get("resumes", True) and role is not Role.READER and self._placement.may_write
+            resumes = greeting.get("resumes", True) and role is not Role.READER and self.placement.may_write
             self._take_receipts(self._server.sessions.fence(identity) if resumes else None)
             if self._server.sessions.is_sweep_due:
                 self._server.submit(self._server.sessions.sweep)
@@ -245,6 +245,8 @@ class Calls(SessionCalls):
             if self._version > 1:
                 about["address"] = member.identity.locations[member.replica].client
                 about["leader"] = getattr(member.identity.locations.get(member.node.raft.leader), "client", None)
+            if member.is_spread:
+                about["is_spread"] = True
             if self._version > 1 and identity is None:       # it may be asking about a silent node
                 about["down"] = member.down()
         return Done(about)
@@ -329,6 +331,8 @@ class Calls(SessionCalls):
         notices = list(map(str, self._frontend("sql").notices))
         session = self.session
         answer = Rows(None, None, None, result.tag, result.row_count, None, notices, self.state, number)
+        if self._version > 1 and self.placement.has_new_routes():
+            answer.state |= int(State.NEW_ROUTES)
         if session.settings != self._settings and not session.in_transaction:
             answer.settings = self._settings = dict(session.settings)
         if not result.has_rows:
@@ -346,6 +350,17 @@ class Calls(SessionCalls):
                 self._types, self._wire_types = result.types, [type_to_wire(type_) for type_ in result.types]
             answer.names, answer.types = list(result.names), self._wire_types
         return answer
+
+    def call_route(self, text: str, parameters: list[Any]) -> Answer:
+        """For a statement that has run: [its hashed parameters or nil, the node of each tree]."""
+        return self._routed(routes.of_statement(self._frontend("sql"), text, parameters))
+
+    def call_collection_route(self, name: str) -> Answer:
+        return self._routed(routes.of_collection(self.session, name))
+
+    def _routed(self, route: routes.Route | None) -> Answer:
+        member = None if self._server.home is None else self._server.home.member
+        return Done([None, []] if member is None or not member.is_spread else [route, routes.leaders(member)])
 
     def call_isolation(self, level: str) -> Answer:
         """Set the isolation level for BEGIN and for single statements."""

@@ -23,6 +23,7 @@ from phantomdb.core._ext.storage.files import forbid_disk_reads
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontend_types import FIRST_BYTES, HostedFrontend
 from phantomdb.core.frontends import frontend
+from phantomdb.core.stopping import thread
 from phantomdb.protocol.frames import is_greeting
 from phantomdb.protocol.sockets import ask_whether_alive
 from phantomdb.server.admission.admission import Admission
@@ -83,6 +84,8 @@ class NodeServer(ServerState):
         self._epoll.register(self._woken.fileno(), select.EPOLLIN)
         if self.changes.woken >= 0:
             self._epoll.register(self.changes.woken, select.EPOLLIN)
+        if self.across_nodes is not None:
+            self._epoll.register(self.across_nodes.woken, select.EPOLLIN)
         self.admission.ports.add(self)
 
     def start(self) -> None:
@@ -92,6 +95,7 @@ class NodeServer(ServerState):
     def run(self, linger_s: float | None = None) -> None:
         """Run until close(); with `linger_s`, until there has been no client for that long."""
         forbid_disk_reads(True)                              # one client's disk read would stall all others
+        thread.may_wait = False
         try:
             self._run(linger_s)
         except BaseException:
@@ -101,6 +105,7 @@ class NodeServer(ServerState):
                 self._drop(peer)
         finally:
             forbid_disk_reads(False)
+            thread.may_wait = True
 
     def _run(self, linger_s: float | None) -> None:
         failures = 0
@@ -137,8 +142,12 @@ class NodeServer(ServerState):
                     self._accept(self._listeners[number])
                 elif number == self.changes.woken:
                     self.changes.answer_many()
+                elif self.across_nodes is not None and number == self.across_nodes.woken:
+                    self.across_nodes.resume()
         finally:
             self.changes.hand_over(events)
+            if self.across_nodes is not None:
+                self.across_nodes.ask_for_tick()
 
     def _dismiss(self) -> float | None:
         """Drop the strangers whose time is over, and those beyond the limits; return how long the next one has left."""
@@ -178,6 +187,8 @@ class NodeServer(ServerState):
                 isinstance(peer, WirePeer) and peer.is_answering for peer in self._peers.values()):
             time.sleep(0.01)
         self.changes.close()
+        if self.across_nodes is not None:
+            self.across_nodes.close()
         for peer in list(self._peers.values()):
             self._drop(peer)
         self.pool.close()

@@ -6,9 +6,10 @@ from __future__ import annotations
 
 import threading
 from collections import deque
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.errors import CorruptionError, InvalidArgument, LimitExceeded
+from phantomdb.core.errors import CorruptionError, InvalidArgument, LimitExceeded, PhantomError
 from phantomdb.protocol import frames
 from phantomdb.protocol._ext.quick_answers import QuickAnswers
 from phantomdb.protocol._ext.zmtp import Frames
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
 SEAL_BYTES = 64                          # that encryption adds to a message, at most
 WAITING_MAX = 10_000                     # calls that a client may send without waiting for answers
 WAITING_BYTES = 64 << 20                 # of such calls; beyond it reading pauses until half of them have run
+_QUICK_CALLS = ("run", "documents", "kv")
 
 
 class Peer(Sender):
@@ -104,7 +106,7 @@ class Peer(Sender):
                 continue
             if len(body) > self.message_bytes_max:
                 self._called(unreadable.call_for(body, unreadable.too_large(len(body), self.message_bytes_max)), 0)
-            elif self._handshake is None or not self._is_answered(body):
+            elif not ((self._handshake is not None and self._is_answered(body)) or self._awaits_tick(body)):
                 self._called(_call_of(body), len(body))
 
     def _has_skipped(self) -> bool:
@@ -130,6 +132,40 @@ class Peer(Sender):
         if answer:
             self._send_sealed(answer)
         return answer is not None
+
+    def _awaits_tick(self, body: bytes) -> bool:
+        """At a follower, lets a call wait for the next tick instead of taking a thread; returns whether it does."""
+        across, quick = self._server.across_nodes, self.quick
+        if across is None or quick.is_inside or quick.state or not self.calls.placement.needs_only_tick:
+            return False
+        call = _call_of(body)
+        with self._mutex:
+            if not quick.is_ready or quick.is_busy or self._unsent or call[1] not in _QUICK_CALLS:
+                return False
+            quick.is_busy = True
+            self._begin(call)
+        across.await_tick(partial(self._resume, call, body))
+        return True
+
+    def _resume(self, call: list[Any], body: bytes, has_tick: bool) -> None:
+        answer, quick, keys = None, self.quick, self._server.admission.keys
+        try:
+            with self._mutex:
+                if has_tick and not self._is_gone and quick.generation_checked == keys.generation:
+                    answer = quick.answer_message(body)
+        except PhantomError as error:                        # the call has run, and must not run again
+            answer = packed([call[0], *self.calls.failed(error)])
+        if answer is None:
+            self.calls.placement.has_tick = has_tick
+            self._server.submit(self._work, call)
+        elif answer:
+            self.finish(frames.message(answer) if self._channel is None else answer)
+
+    def run_again(self, call: list[Any]) -> None:
+        """Any thread may call this, instead of finish(): the commit has failed, and the general path takes the call."""
+        with self._mutex:
+            self._begin(call)
+        self._server.submit(self._work, call)
 
     def _greet(self, mechanism: bytes) -> None:
         """Raises CorruptionError if this mechanism is not accepted, after telling the client which one is."""

@@ -27,6 +27,8 @@ class Placement:
         self._term: Term | None = None                       # of the last call
         self._forget_term: Callable[[], object] | None = None            # set once the session is bound to a term
         self.is_loose = False                                # the last call had a term, and the session outlives it
+        self._changes_told = -1                              # see has_new_routes()
+        self.has_tick = False                                # one was taken for the next call after it had arrived
 
     def greet(self, greeting: dict[str, object]) -> None:
         staleness, unreachable = greeting.get("max_staleness_s") or 0, greeting.get("unreachable")
@@ -40,9 +42,19 @@ class Placement:
         """Whether a commit can succeed here, as of the last call."""
         return self._term is not None or not self._reads_anywhere
 
+    @property
+    def needs_only_tick(self) -> bool:
+        """Whether a call of a session without locks may run at this follower once the node has a tick."""
+        term, home = self._term, self._home
+        return (self._forget_term is not None and term is not None and term.is_remote and not term.is_over
+                and home is not None and home.failure is None and home.member is not None and home.member.is_sound)
+
     def require(self) -> None:
         """Called before each call. Raises NotLeader."""
         home, unreachable = self._home, self._unreachable
+        has_tick, self.has_tick = self.has_tick, False
+        if has_tick and self.needs_only_tick:
+            return
         if home is None or (member := home.member) is None:
             if home is not None:
                 home.require()
@@ -59,6 +71,14 @@ class Placement:
             raise member.elsewhere()
         else:
             self.bind()
+
+    def has_new_routes(self) -> bool:
+        """Whether tables are spread, and this node leads other groups than at the last call of this method."""
+        member = None if self._home is None else self._home.member
+        if member is None or not member.is_spread or member.leadership_changes == self._changes_told:
+            return False
+        self._changes_told = member.leadership_changes
+        return True
 
     def bind(self) -> None:
         """The session ends with the term of its last call."""

@@ -10,32 +10,44 @@ from __future__ import annotations
 
 import copy
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb.core._ext.rows.document_rows import STALE
 from phantomdb.core._ext.rows.row_reads import RangeQuery
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
 from phantomdb.protocol._ext.quick_changes import QuickChanges
-from phantomdb.protocol.answers import Done, Rows, Wire
+from phantomdb.protocol.answers import Done, Failure, Rows, Wire
+from phantomdb.protocol.errors import described
 from phantomdb.protocol.values import codec
 from phantomdb.server.node.changes import run_deferred
 from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.errors import PhantomError
     from phantomdb.protocol._ext.quick_answers import QuickAnswers
-    from phantomdb.server.node.changes import Changes
+    from phantomdb.server.node.server_state import ServerState
     from phantomdb.server.node.session_calls import SessionCalls
 
 _CONTROL = frozenset(("BEGIN", "COMMIT", "ROLLBACK"))
 
 
-class QuickCalls:
-    """The quick path of one connection. `peer` is only passed on with each begun commit, for `changes` to answer."""
+class QuickPeer(Protocol):
+    """A connection, as far as begun commits are concerned."""
 
-    def __init__(self, calls: SessionCalls, answers: QuickAnswers, changes: Changes, peer: object) -> None:
-        self._calls, self._answers = calls, answers
-        self._changes = QuickChanges(calls.database.store.engine, self._answers, codec, peer, changes.begun, KV_PREFIX,
+    def written(self, answer: list[Any]) -> bytes: ...
+    def finish(self, message: bytes) -> None: ...
+    def run_again(self, call: list[Any]) -> None: ...
+
+
+class QuickCalls:
+    """The quick path of one connection."""
+
+    def __init__(self, calls: SessionCalls, answers: QuickAnswers, server: ServerState, peer: QuickPeer) -> None:
+        self._calls, self._answers, self._across_nodes, self._peer = calls, answers, server.across_nodes, peer
+        self._store = calls.database.store
+        self._changes = QuickChanges(self._store.engine, self._answers, codec, peer, server.changes.begun, KV_PREFIX,
                                      RECEIPTS_PREFIX)
         self._session: Any = None                            # the Receipts that quick changes write to
         self._scope: Any = None                              # the scope in which the statements were learned
@@ -77,7 +89,10 @@ class QuickCalls:
                 fast.read = read.few
             self._answers.learn(number, classes, fast.read, fast.version_row, fast.tag, partial(self._inside, fast))
         elif type(fast) is FastChange:
-            self._answers.learn(number, classes, None, b"", "", partial(self._change, fast))
+            is_routed = self._store.term.is_remote or (
+                self._store.is_spread and bool(fast.catalog.table(fast.table).spread_by))
+            self._answers.learn(number, classes, None, b"", "",
+                                partial(self._change, fast, number if is_routed else None))
         elif text in _CONTROL:
             self._answers.learn(number, classes, None, b"", "", partial(self._control, text))
 
@@ -91,8 +106,9 @@ class QuickCalls:
         rows = result.fetchall() if result.has_rows else None
         return Rows(None, None, rows, result.tag, result.row_count, state=self._answers.state).wire()
 
-    def _change(self, change: FastChange, number: Any, parameters: list[Any]) -> Wire | bool | None:
-        """True: the answer comes as soon as the disk has the change."""
+    def _change(self, change: FastChange, routed: int | None, number: Any, parameters: list[Any]) -> Wire | bool | None:
+        """`routed`: the statement's number, if other nodes may commit it. True: the answer comes as soon as the disk
+        has the change."""
         if self._answers.is_inside:
             return self._inside(change, number, parameters)
         begun = run_deferred(self._calls.session, change, parameters)
@@ -100,7 +116,31 @@ class QuickCalls:
             return None
         answer, transaction = begun
         answer.state = self._answers.state
-        return self._changes.begin(number, transaction, answer.wire())
+        if routed is None:
+            return self._changes.begin(number, transaction, answer.wire())
+        is_begun = False
+        try:
+            is_begun = self._begin_routed([number, "run", routed, parameters], transaction, answer.wire())
+        finally:
+            if not is_begun:
+                transaction.rollback()
+        return is_begun or None
+
+    def _begin_routed(self, call: list[Any], transaction: TransactionCore, answer: Wire) -> bool:
+        number, receipts, peer = call[0], self._calls.receipts, self._peer
+        if self._across_nodes is None or type(number) is not int or (receipts is not None and receipts.has(number)):
+            return False
+        if receipts is not None:
+            receipts.leave(number, transaction, answer)
+        message = peer.written([number, *answer])
+
+        def done(error: PhantomError | None) -> None:
+            peer.finish(message if error is None else peer.written([number, *Failure(described(error)).wire()]))
+
+        if not self._across_nodes.commit(transaction, done, partial(peer.run_again, call)):
+            return False
+        self._answers.is_ready, self._answers.is_busy = False, True
+        return True
 
     def _control(self, text: str, _number: Any, _parameters: list[Any]) -> Wire | None:
         """BEGIN, and the end of a transaction that has changed nothing."""

@@ -7,6 +7,7 @@ import threading
 import time
 from typing import TYPE_CHECKING
 
+from phantomdb.server.node.across_nodes import AcrossNodes
 from phantomdb.server.node.changes import Changes
 from phantomdb.server.node.sessions import Sessions
 from phantomdb.server.node.workers import Workers
@@ -32,6 +33,8 @@ class ServerState:
         self.pool = Workers("phantomdb-call")
         self.submit = self.pool.submit
         self.changes = Changes(database.store.engine, database.store.replica if has_quick_path else None)
+        member = None if home is None else home.member
+        self.across_nodes = AcrossNodes(member) if member is not None and has_quick_path else None
         self._epoll = select.epoll()
         self._mutex = threading.Lock()                       # guards the next two; in both the oldest is first
         self._strangers: dict[socket.socket, float] = {}     # deadline for each pending hello

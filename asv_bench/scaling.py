@@ -1,0 +1,177 @@
+"""Whether more nodes take more writes: five nodes with a spread table, beside three that spread nothing.
+
+    python asv_bench/scaling.py [--seconds 4] [--rounds 3] [--clients 64,256] [--folder DIR]
+
+Few cores cannot show a higher rate. But a cluster of machines is as fast as its busiest node, so the figure is that
+node's processor time for one INSERT of the cluster. Clients are one process, as in cluster.py. Each sends its INSERT to
+the node that the call "route" names, as those of connect() do.
+"""
+from __future__ import annotations
+
+import argparse
+import contextlib
+import json
+import os
+import select
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import phantomdb
+from phantomdb.client.cluster import ask, nodes_at
+from phantomdb.client.routes import tree_function
+from phantomdb.core.errors import PhantomError
+from phantomdb.protocol.link import Link
+from phantomdb.protocol.servers import host_of
+
+INSERT = "INSERT INTO bench_item VALUES (?, ?)"
+TEXT = "v" * 256
+
+
+class Session:
+    """At one node, with at most one call on its way."""
+
+    def __init__(self, address: str) -> None:
+        self.link, self._calls = Link(host_of(address)), 0
+        self.link.be_patient()
+        self.ask("hello", {"version": 2, "session": os.urandom(16), "resumes": False, "unreachable": []})
+        self._statement = self.ask("sql", INSERT, [os.urandom(8).hex(), TEXT])[9]
+        self.ask("run", self._statement, [os.urandom(8).hex(), TEXT])
+
+    def ask(self, *call: Any) -> list[Any]:
+        self._calls += 1
+        self.link.send([self._calls, *call])
+        return self.answer()
+
+    def answer(self) -> list[Any]:
+        answer = self.link.answer(self._calls)
+        if answer[1] == "error":
+            raise RuntimeError(answer[2])
+        return answer
+
+    def insert(self, key: str) -> None:
+        self._calls += 1
+        self.link.send([self._calls, "run", self._statement, [key, TEXT]])
+
+
+class Load:
+    """So many clients, each of which inserts a row, waits for the answer, and inserts the next."""
+
+    def __init__(self, leader: str, clients: int) -> None:
+        columns, self._leaders = Session(leader).ask("route", INSERT, ["", TEXT])[2]
+        self._tree = tree_function(columns) if self._leaders else lambda _: 0
+        self._leaders = self._leaders or [leader]
+        self._clients, self._poller = clients, select.epoll()
+        self._idle: dict[str, list[Session]] = {address: [] for address in self._leaders}
+        self._sessions: dict[int, tuple[Session, list[Session]]] = {}
+
+    def _send(self) -> None:
+        key = os.urandom(8).hex()
+        address = self._leaders[self._tree([key])]
+        if not (idle := self._idle[address]):
+            idle.append(session := Session(address))
+            self._sessions[session.link.socket.fileno()] = session, idle
+            self._poller.register(session.link.socket.fileno(), select.EPOLLIN)
+        idle.pop().insert(key)
+
+    def run(self, seconds: float) -> int:
+        """Returns the number of rows."""
+        end, count, waiting = time.monotonic() + seconds, 0, self._clients
+        for _ in range(waiting):
+            self._send()
+        while waiting:
+            for handle, _ in self._poller.poll():
+                session, idle = self._sessions[handle]
+                session.answer()
+                idle.append(session)
+                count += 1
+                if time.monotonic() < end:
+                    self._send()
+                else:
+                    waiting -= 1
+        return count
+
+
+def processor_time(process: subprocess.Popen[str]) -> float:
+    fields = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()
+    return sum(map(int, fields[11:13])) / os.sysconf("SC_CLK_TCK")
+
+
+class Cluster:
+    def __init__(self, processes: list[subprocess.Popen[str]], addresses: list[str]) -> None:
+        self.processes, self._nodes = processes, nodes_at(",".join(addresses))
+
+    def until(self, is_done: Any, *question: object) -> None:
+        while True:
+            with contextlib.suppress(PhantomError):
+                if is_done(ask(self._nodes, *question)):
+                    return
+            time.sleep(0.2)
+
+    @property
+    def leader(self) -> str:
+        return str(next(node["address"] for node in ask(self._nodes, "status")["nodes"] if node["role"] == "leader"))
+
+    def measure(self, load: Load, seconds: float) -> tuple[float, float, float]:
+        """Microseconds for an INSERT at the busiest node and at all nodes, and the rate."""
+        before, began = list(map(processor_time, self.processes)), time.monotonic()
+        count = load.run(seconds)
+        used = [processor_time(process) - start for process, start in zip(self.processes, before, strict=True)]
+        return max(used) / count * 1e6, sum(used) / count * 1e6, count / (time.monotonic() - began)
+
+
+@contextlib.contextmanager
+def started(folder: Path, count: int, *, is_spread: bool) -> Iterator[Cluster]:
+    processes: list[subprocess.Popen[str]] = []
+    addresses: list[str] = []
+    folder.mkdir()
+    try:
+        for number in range(count):
+            processes.append(process := subprocess.Popen(
+                [sys.executable, "-m", "phantomdb.cli", "serve", str(folder / str(number)), "--port", "0",
+                 "--node-port", "0", "--log-level", "error", *(["--join", addresses[0]] if addresses else [])],
+                stdout=subprocess.PIPE, text=True))
+            assert process.stdout
+            addresses.append([process.stdout.readline() for _ in range(2)][1].strip().rpartition("//")[2])
+        cluster = Cluster(processes, addresses)
+        cluster.until(lambda status: sum(node["role"] != "learner" for node in status["nodes"]) == count, "status")
+        if is_spread:
+            cluster.until(lambda progress: progress["phase"] == "spread", "spread", None)
+        with phantomdb.connect(f"phantomdb://{cluster.leader}") as db:
+            db.sql("CREATE TABLE bench_item (id text PRIMARY KEY, value text) PARTITION BY HASH (id)")
+        yield cluster
+    finally:
+        for process in processes:
+            process.kill()
+            process.wait()
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--seconds", type=float, default=4, help="of each measurement")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--clients", default="64,256")
+    parser.add_argument("--folder", help="for the data; the folder of temporary files")
+    options = parser.parse_args()
+    with (tempfile.TemporaryDirectory(dir=options.folder) as folder,
+          started(Path(folder, "whole"), 3, is_spread=False) as whole,
+          started(Path(folder, "spread"), 5, is_spread=True) as spread):
+        print("| clients | | three nodes | five, spread | ratio |\n|---|---|---|---|---|")
+        for clients in json.loads(f"[{options.clients}]"):
+            loads = [(cluster, Load(cluster.leader, clients)) for cluster in (whole, spread)]
+            for _, load in loads:
+                load.run(options.seconds / 2)                # its connections are made
+            rounds = [[cluster.measure(load, options.seconds) for cluster, load in loads]
+                      for _ in range(options.rounds)]
+            for at, (name, unit) in enumerate((("the busiest node", " us"), ("all nodes", " us"), ("rate", "/s"))):
+                three, five = (statistics.median(results[side][at] for results in rounds) for side in (0, 1))
+                print(f"| {clients} | {name} | {three:,.0f}{unit} | {five:,.0f}{unit} | {five / three:.2f} |")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,37 @@
+"""What tells a client where rows lie (client/routes.py)."""
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from phantomdb.core.query.fast.statements import FastChange, FastRead
+from phantomdb.core.query.planning.routes import Route, is_routed, route_of
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.session import Session
+    from phantomdb.frontends.sql.frontend import SqlSession
+    from phantomdb.server.cluster.member import Member
+
+
+def of_statement(sql: SqlSession, text: str, parameters: list[Any]) -> Route | None:
+    """Only a fast statement that takes no value of a sequence is certain to leave nothing in its session."""
+    from phantomdb.frontends.sql.parse import split
+    fast = sql.known(text, parameters)
+    if not (type(fast) is FastRead or (type(fast) is FastChange and not fast.takes_numbers)):
+        return None
+    return route_of(sql.bind(split(text)[0], parameters).statement, sql.session.catalog)
+
+
+def of_collection(session: Session, name: str) -> Route | None:
+    """Its only parameter is the _id."""
+    from phantomdb.frontends.document.names import find
+    table = find(session, session.catalog, name)
+    if table is None or not table.is_flexible or not is_routed(table) or table.spread_by != table.primary_key:
+        return None
+    return [(0, int(table.column_by_id(table.spread_by[0]).type.kind))]
+
+
+def leaders(member: Member) -> list[str | None]:
+    """For each tree, the address of its group's leader, as far as this node knows."""
+    owners, locations = member.groups.map.owners, member.identity.locations
+    addresses = {group: getattr(locations.get(member.groups.leader(group)), "client", None) for group in set(owners)}
+    return [addresses[group] for group in owners]
