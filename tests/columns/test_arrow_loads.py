@@ -17,7 +17,7 @@ import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.transfer import load, stored_columns
+from phantomdb.core.query.transfer import load, stored_columns, whole_rows
 from phantomdb.core.query.transfer.values import Batch
 
 UUID = uuid.UUID("0123abcd-ef01-2345-6789-abcdef012345")
@@ -58,10 +58,11 @@ def database(tmp_path_factory: pytest.TempPathFactory) -> Iterator[phantomdb.Dat
         yield db
 
 
-def both_ways(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, definition: str, data: pa.Table) -> Any:
-    """What is stored, or the error; the load as a transaction must give the same."""
+def all_ways(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, definition: str, data: pa.Table) -> Any:
+    """What is stored, or the error; it must be the same as tables, as a transaction, and through Python's values."""
     outcomes: list[Any] = []
-    for few_rows in (0, 1 << 30):
+    for few_rows, by_python in ((0, False), (1 << 30, False), (1 << 30, True)):
+        monkeypatch.setattr(load, "suits", (lambda _: False) if by_python else whole_rows.suits)
         monkeypatch.setattr(load, "FEW_ROWS", few_rows)
         db.sql(f"DROP TABLE IF EXISTS l; CREATE TABLE l {definition}")
         try:
@@ -70,7 +71,7 @@ def both_ways(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, definitio
             outcomes.append((error.code, str(error)))
         else:
             outcomes.append([(key[ID_BYTES:], value) for key, value in KeySpace(db.store.engine, ROWS_PREFIX)])
-    assert outcomes[0] == outcomes[1]
+    assert outcomes[0] == outcomes[1] == outcomes[2]
     return outcomes[0]
 
 
@@ -79,7 +80,7 @@ def test_values(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, t
                 is_by_arrow: bool) -> None:
     column = pa.concat_arrays([values, pa.nulls(1, values.type), values]).slice(1)       # with a NULL and an offset
     index = "" if type_ in ("jsonb", "int[]") else "; CREATE INDEX ON l (v DESC)"
-    both_ways(database, monkeypatch, f"(id int PRIMARY KEY, v {type_}){index}",
+    all_ways(database, monkeypatch, f"(id int PRIMARY KEY, v {type_}){index}",
               pa.table({"id": range(len(column), 0, -1), "v": column}))
     target = database.session().catalog.table(database.queries.table_ids(["l"])[0]).columns[1].type
     assert (stored_columns.by_arrow(column, target) is not None) is is_by_arrow
@@ -91,10 +92,11 @@ def test_values(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, t
     ("(a int, b text NOT NULL)", "row 2"), ("(a int, b text, c int NOT NULL)", "row 1"),
     ("(a int CHECK (a < 3), b text CHECK (b <> 'y'))", "row 1"), ("(a int CHECK (a > 1), b text NOT NULL)", "row 2"),
     ("(a int CHECK (1 / (a - 1) < 5), b text)", "row 3"), ("(a int, b text, c int DEFAULT 2, CHECK (a <> c))", "row 2"),
-    ("(a int PRIMARY KEY, b text, up int DEFAULT 3 CHECK (up = 3))", None)])
+    ("(a int PRIMARY KEY, b text, c serial CHECK (c > 0))", None),
+    ("(a int, b text, c serial); ALTER SEQUENCE l_c_seq MAXVALUE 2", "row 3")])
 def test_definitions(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, definition: str, error: str | None
                      ) -> None:
-    outcome = both_ways(database, monkeypatch, definition, pa.table({"a": [3, 2, 1], "b": ["x", None, "z"]}))
+    outcome = all_ways(database, monkeypatch, definition, pa.table({"a": [3, 2, 1], "b": ["x", None, "z"]}))
     assert isinstance(outcome, list) if error is None else outcome[1].startswith(error)
 
 
@@ -108,4 +110,7 @@ def test_a_file_is_loaded_without_python_values(database: phantomdb.Database, mo
     monkeypatch.setattr(load, "SORT_BYTES", 1000)
     database.sql("DROP TABLE IF EXISTS l; CREATE TABLE l (id int PRIMARY KEY, x double precision, s text)")
     database.sql(f"COPY l FROM '{path}' (FORMAT {form}{', HEADER' if form == 'csv' else ''})")
-    assert database.sql("SELECT * FROM l ORDER BY id").fetchall() == [(number, 0.5, "s") for number in range(count)]
+    database.load("l", pa.table({"id": [count, count + 1], "x": [0.5] * 2, "s": ["s"] * 2}))     # beside other rows
+    assert database.sql("SELECT * FROM l ORDER BY id").fetchall() == [(number, 0.5, "s") for number in range(count + 2)]
+    with pytest.raises(PhantomError, match=r"^row 2: duplicate key"):
+        database.load("l", pa.table({"id": [-1, 5, None]}))

@@ -5,6 +5,8 @@ import pyarrow as pa
 
 from phantomdb.core._ext.rows.packed_pairs import PackedPairs
 from phantomdb.core._ext.rows.row_format import ColumnIndex, RowFormat
+from phantomdb.core._ext.rows.row_writer import RowWriter
+from phantomdb.core._ext.rows.write_rules import Operation
 
 def value_bytes(kind: int, values: list[object]) -> list[bytes | None]:
     """Values of one kind as a record holds them; None stays None."""
@@ -14,3 +16,8 @@ def encode_rows(form: RowFormat, columns: Sequence[pa.Array], row_count: int, fi
     """Appends (key, record) of each row to `rows`, and its entries to the pairs of the indexes. `columns`: all of the
     table, each in the Arrow type of its own type, or binary, of value_bytes(); uuids may be canonical text.
     `first_row_id`: for a table with a hidden key. ValueError: a column has another type or length."""
+
+def insert_rows(writer: RowWriter, operation: Operation, columns: Sequence[pa.Array], row_count: int, first_row_id: int,
+                at: object) -> None:
+    """Inserts such rows, with all that an INSERT does except for defaults, NOT NULL and checks. If a row is refused,
+    the attribute `row` of `at` gets its position. ValueError: the table has triggers BEFORE or generated columns."""

@@ -1,8 +1,9 @@
 """Arrow columns as what the store keeps of rows: keys, records and index entries. The reverse of arrow_reader.
 
     Arrow buffers --> bytes of the values of one row --> RowFormat, ColumnIndex --> PackedPairs
+                                                  \\-> RowWriter --> a transaction
 
-A whole batch is encoded without the GIL. The caller has converted and checked the values; what Arrow has no form for
+No Python object is made for a value. The caller has converted and checked them; what Arrow has no form for
 comes as a binary column of value_bytes().
 """
 from cpython.bytes cimport PyBytes_FromStringAndSize
@@ -22,6 +23,8 @@ from ..values.scalars cimport (Buffer, DECIMAL_NEGATIVE, DECIMAL_POSITIVE, DECIM
 from .arrow_column cimport ArrowArray, ArrowSchema
 from .packed_pairs cimport PackedPairs
 from .row_format cimport ColumnIndex, RowFormat, RowValues, row_values_free, row_values_init
+from .row_writer cimport NO_ARBITER, RowWriter, Work
+from .write_rules cimport Operation
 
 cdef extern from *:
     ctypedef unsigned long long uint128_t "unsigned __int128"
@@ -79,6 +82,24 @@ cdef int open_input(Input *column, tuple capsules, int kind, int64_t row_count) 
     if column.data == NULL:                                 # NULL would mean that a value is NULL
         column.data = ""
     return 0
+
+
+cdef Input *open_inputs(RowFormat form, list capsules, int64_t row_count, RowValues *values) except NULL:
+    """The caller frees them, and keeps the capsules until then. `values` gets room for any row."""
+    cdef Input *inputs
+    cdef uint32_t i
+    if len(capsules) != form.count:
+        raise ValueError(f"{len(capsules)} columns for rows of {form.count}")
+    inputs = <Input *> calloc(form.count + 1, sizeof(Input))
+    try:
+        if inputs == NULL or buffer_reserve(&values.bytes, <size_t> form.count * VALUE_BYTES_MAX) < 0:
+            raise MemoryError()
+        for i in range(form.count):
+            open_input(&inputs[i], capsules[i], form.kinds[i], row_count)
+    except BaseException:
+        free(inputs)
+        raise
+    return inputs
 
 
 cdef int put_decimal(const char *p, int scale, Buffer *out) noexcept nogil:
@@ -193,20 +214,13 @@ def encode_rows(RowFormat form not None, columns, int64_t row_count, int64_t fir
     cdef PackedPairs pairs
     cdef RowValues values
     cdef Buffer key, record
-    cdef uint32_t i
     cdef int64_t row
     cdef int status = 0
-    if len(capsules) != form.count:
-        raise ValueError(f"{len(capsules)} columns for rows of {form.count}")
     row_values_init(&values, form.count)
     buffer_init(&key, NULL, 0)
     buffer_init(&record, NULL, 0)
     try:
-        inputs = <Input *> calloc(form.count + 1, sizeof(Input))
-        if inputs == NULL or buffer_reserve(&values.bytes, <size_t> form.count * VALUE_BYTES_MAX) < 0:
-            raise MemoryError()
-        for i in range(form.count):
-            open_input(&inputs[i], capsules[i], form.kinds[i], row_count)
+        inputs = open_inputs(form, capsules, row_count, &values)
         for index, pairs in targets:
             if pairs is None or pairs.order != NULL:
                 raise ValueError("the pairs are sorted already")
@@ -229,3 +243,30 @@ def encode_rows(RowFormat form not None, columns, int64_t row_count, int64_t fir
         row_values_free(&values)
         buffer_free(&key)
         buffer_free(&record)
+
+
+def insert_rows(RowWriter writer not None, Operation operation not None, columns, int64_t row_count,
+                int64_t first_row_id, at):
+    cdef list capsules = [column.__arrow_c_array__() for column in columns]
+    cdef RowFormat form = writer.format
+    cdef Input *inputs = NULL
+    cdef Work work
+    cdef int64_t row = 0
+    cdef int status
+    if operation.before or operation.generated or writer.view_checks:
+        raise ValueError("these rows must pass through Python's values")
+    writer.announce(operation)
+    try:
+        writer.begin(&work, True)
+        inputs = open_inputs(form, capsules, row_count, &work.now)
+        for row in range(row_count):
+            status = read_row(inputs, form.count, row, &work.now)
+            if status < 0:
+                raise_status(status)
+            writer.add_row(operation, first_row_id + row if form.has_hidden_key else None, NO_ARBITER, &work)
+    except BaseException:
+        at.row = row
+        raise
+    finally:
+        free(inputs)
+        writer.end(&work)

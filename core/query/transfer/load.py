@@ -1,7 +1,7 @@
 """Loading many rows: what COPY and Database.load() do.
 
-    batches -> values of the stored types (values.py)        -> insert   through TableWriter, in the transaction
-    batches -> Arrow of the stored types (stored_columns.py) -> ingest   keys and records sorted, made tables at once
+    batches -> rows in Arrow columns (whole_rows.py)  -> insert   through TableWriter, in the transaction
+               or Python's values (values.py)         -> ingest   keys and records sorted, made tables at once
 
 A transaction holds its writes in memory, so it has a limit. A session without an open transaction may load more into an
 empty table: rows and index entries are written as finished tables of the store, bypassing log and memtable, and appear
@@ -13,13 +13,12 @@ upgrade is finalized.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Container, Iterable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
-from itertools import chain, repeat
+from itertools import chain
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.rows.arrow_writer import encode_rows
+from phantomdb.core._ext.rows.arrow_writer import encode_rows, insert_rows
 from phantomdb.core._ext.rows.packed_pairs import DistinctPairs
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
@@ -30,11 +29,10 @@ from phantomdb.core.query.errors import (
     DatatypeMismatch, DuplicateColumn, FeatureNotSupported, GeneratedColumn, QueryError, UndefinedColumn,
     UndefinedSchema, UndefinedTable, WrongObjectType,
 )
-from phantomdb.core.query.planning.rewrite import columns_of as inputs_of
-from phantomdb.core.query.transfer import stored_columns
 from phantomdb.core.query.transfer.columnar_files import columns_of
 from phantomdb.core.query.transfer.runs import Pair, SortedRuns
-from phantomdb.core.query.transfer.values import Batch, column_type, values_or_errors
+from phantomdb.core.query.transfer.values import Batch, RowInErrors, column_type, values_or_errors
+from phantomdb.core.query.transfer.whole_rows import WholeRows, suits, whole_rows
 from phantomdb.core.stopping import check
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.constraints import Reference
@@ -42,6 +40,7 @@ from phantomdb.core.tables.index_layout import ByteRange, Row
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import DEFAULT, RowTransaction
 from phantomdb.core.tables.statement import RowStatement
+from phantomdb.core.tables.writer import TableWriter
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -198,18 +197,34 @@ def _columns(table: Table, names: Sequence[str]) -> list[Column]:
 def _insert(rows: RowTransaction, number: int, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
     statement = RowStatement(rows)
     writer = statement.writer(number)
-    count = 0
     try:
-        for batch in batches:
-            lists = batch.values([column.type for column in columns])
-            with _RowInErrors(batch) as at:
-                for at.row, row in enumerate(writer.expecting(_whole_rows(writer.layout, columns, lists,
-                                                                          batch.row_count))):
-                    count += writer.insert(row) is not None
+        # Other writers check a role's rights on Python's values, and rows of groups are fetched ahead by them.
+        if type(writer) is TableWriter and suits(writer.layout) and not rows.transaction.core.engine.has_rules:
+            count = sum(_insert_whole(rows, writer, whole) for whole in whole_rows(writer, columns, batches))
+        else:
+            count = sum(_insert_values(writer, columns, batch) for batch in batches)
         statement.finish()
     except LimitExceeded as error:
         raise LimitExceeded(f"{error}. A load outside of a transaction into an empty table has no such limit; or load "
                             "in parts, or open the database with a larger memtable_bytes") from None
+    return count
+
+
+def _insert_whole(rows: RowTransaction, writer: TableWriter, whole: WholeRows) -> int:
+    layout, count = writer.layout, whole.valid_count()
+    first = rows.sequences.next_row_ids(layout.table.id, count).start if layout.has_hidden_key and count else 0
+    with RowInErrors(whole.batch) as at:
+        insert_rows(writer, writer.rules.inserting(tuple(range(len(whole.arrays)))),
+                    [array.slice(0, count) for array in whole.arrays], count, first, at)
+    whole.refuse(count)
+    return count
+
+
+def _insert_values(writer: TableWriter, columns: Sequence[Column], batch: Batch) -> int:
+    lists, count = batch.values([column.type for column in columns]), 0
+    with RowInErrors(batch) as at:
+        for at.row, row in enumerate(writer.expecting(_with_defaults(writer.layout, columns, lists, batch.row_count))):
+            count += writer.insert(row) is not None
     return count
 
 
@@ -245,7 +260,7 @@ def _take_back(rows: RowTransaction, number: int, count: int) -> None:
         rows.clear(layout)
 
 
-def _whole_rows(layout: TableLayout, columns: Sequence[Column], lists: Sequence[list[Any]], count: int
+def _with_defaults(layout: TableLayout, columns: Sequence[Column], lists: Sequence[list[Any]], count: int
                 ) -> Iterable[Row]:
     """Whole rows from the values of some columns, with DEFAULT in the others."""
     by_position: list[Any] = [[DEFAULT] * count] * len(layout.table.columns)
@@ -270,7 +285,7 @@ def load_accepted(session: Session, table: Table, names: Sequence[str], batch: B
             refused.update(errors)
         statement = RowStatement(rows)
         writer = statement.writer(table.id)
-        for row, cells in enumerate(writer.expecting(_whole_rows(writer.layout, columns, lists, batch.row_count))):
+        for row, cells in enumerate(writer.expecting(_with_defaults(writer.layout, columns, lists, batch.row_count))):
             if row not in refused:
                 try:
                     writer.insert(cells)
@@ -283,20 +298,6 @@ def load_accepted(session: Session, table: Table, names: Sequence[str], batch: B
         loaded = session.run(insert)
     session.engine.figures.note(table.id, loaded)
     return refused
-
-
-class _RowInErrors:
-    """Prefixes an error's message with the location of the current row."""
-
-    def __init__(self, batch: Batch) -> None:
-        self.batch, self.row = batch, 0
-
-    def __enter__(self) -> _RowInErrors:
-        return self
-
-    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
-        if isinstance(error, QueryError):
-            error.args = (f"{self.batch.locate(self.row)}: {error}", *error.args[1:])
 
 
 # -------------------------------------------------------------------- ingestion, which bypasses the transaction
@@ -334,90 +335,31 @@ class _Ingest:
         layout = self.layout
         self.indexes = [(index.plain, self.runs[index.index.id].pairs) for index in layout.indexes if index.plain]
         # whether all that is stored follows from the bytes of the given values
-        self.takes_columns = layout.keys.is_plain and len(self.indexes) == len(layout.indexes) and not (
-            layout.generated or layout.triggers)
+        self.takes_columns = layout.keys.is_plain and len(self.indexes) == len(layout.indexes) and suits(layout)
 
     def run(self, batches: Iterable[Batch]) -> int:
         store = self.session.engine.store
         with contextlib.ExitStack() as stack:
             for runs in self.runs.values():
                 stack.enter_context(runs)
-            count = self.add_as_columns(batches) if self.takes_columns else sum(map(self.add, batches))
+            count = sum(map(self.add_whole, whole_rows(self.writer, self.columns, batches)) if self.takes_columns else
+                        map(self.add, batches))
             store.ingest(ROWS_PREFIX, self.pairs(), self.check)
         return count
 
-    def add_as_columns(self, batches: Iterable[Batch]) -> int:
-        """Arrow converts one batch in another thread, while this one encodes the last and reads the next."""
-        def converted(batch: Batch) -> list[pa.Array | None]:
-            return [stored_columns.by_arrow(data, column.type)
-                    for data, column in zip(batch.columns, self.columns, strict=True)]
-
-        count, pending = 0, iter(batches)
-        with ThreadPoolExecutor(1, "phantomdb-load") as helper:
-            batch = next(pending, None)
-            arrays = None if batch is None else helper.submit(converted, batch)
-            while batch is not None and arrays is not None:
-                try:
-                    following = next(pending, None)
-                except QueryError:
-                    self.add_columns(batch, arrays.result())     # an error in an earlier line comes first
-                    raise
-                ready, arrays = arrays, None if following is None else helper.submit(converted, following)
-                count += self.add_columns(batch, ready.result())
-                batch = following
-        return count
-
-    def add_columns(self, batch: Batch, converted: Sequence[pa.Array | None]) -> int:
-        """Adds the keys, records and index entries of a batch to the sorted runs. `converted`: its columns by
-        stored_columns.by_arrow()."""
-        import pyarrow as pa
-        layout, count = self.layout, batch.row_count
-        arrays = {layout.positions[column.id]:
-                  stored_columns.by_python(batch, data, column.type) if array is None else array
-                  for data, column, array in zip(batch.columns, self.columns, converted, strict=True)}
-        defaults: dict[int, list[Any]] = {}
-        for position, column in enumerate(self.table.columns):
-            if position not in arrays and column.default is None and column.sequence is None:
-                arrays[position] = pa.nulls(count, pa.binary())
-            elif position not in arrays:
-                defaults[position] = [self.writer.default(position) for _ in range(count)]
-                arrays[position] = stored_columns.of_values(defaults[position], column.type)
-        self.require_constraints(batch, arrays, defaults)
+    def add_whole(self, whole: WholeRows) -> int:
+        """Adds the keys, records and index entries of a batch to the sorted runs."""
+        layout, batch, count = self.layout, whole.batch, whole.batch.row_count
+        whole.refuse(whole.valid_count())
+        if self.outgoing:
+            rows = whole.values({position for outgoing, _ in self.outgoing for position in outgoing.child_positions})
+            for outgoing, verified in self.outgoing:
+                self.require_parents(outgoing, verified, rows, batch)
         first = self.rows.sequences.next_row_ids(self.table.id, count).start if layout.has_hidden_key else 0
-        encode_rows(layout.format, [arrays[position] for position in range(len(arrays))], count, first,
-                    self.runs[self.table.id].pairs, self.indexes)
+        encode_rows(layout.format, whole.arrays, count, first, self.runs[self.table.id].pairs, self.indexes)
         for runs in self.runs.values():
             runs.spill()
         return count
-
-    def require_constraints(self, batch: Batch, arrays: dict[int, pa.Array], defaults: dict[int, list[Any]]) -> None:
-        """NOT NULL, checks and foreign keys. Only the columns that the last two read become Python values."""
-        layout = self.layout
-        read = {position for outgoing, _ in self.outgoing for position in outgoing.child_positions}
-        read |= {layout.positions[number] for rule in self.table.checks for number in inputs_of(rule.condition.bound)}
-        rows = self.some_values(batch, defaults, read) if layout.checks or self.outgoing else []
-        refused = min([arrays[position].is_null().index(True).as_py() for position in layout.not_null
-                       if arrays[position].null_count], default=batch.row_count)
-        with _RowInErrors(batch) as at:
-            for at.row, row in enumerate(rows[:refused] if layout.checks else ()):
-                if any(condition(row) is False for _, condition in layout.checks):
-                    refused = at.row
-                    break
-            if refused < batch.row_count:
-                at.row, own = refused, {position: values[refused:refused + 1] for position, values in defaults.items()}
-                self.writer.checked(self.some_values(batch.part(refused, 1), own, layout.positions.values())[0])
-                raise AssertionError("a row that violates a constraint was accepted")
-        for outgoing, verified in self.outgoing:
-            self.require_parents(outgoing, verified, rows, batch)
-
-    def some_values(self, batch: Batch, defaults: dict[int, list[Any]], positions: Container[int]) -> list[Row]:
-        """The rows with their values at these positions; others may be None."""
-        lists: list[Iterable[Any]] = [defaults.get(position) or repeat(None, batch.row_count)
-                                      for position in range(len(self.table.columns))]
-        for data, column in zip(batch.columns, self.columns, strict=True):
-            if (position := self.layout.positions[column.id]) in positions:
-                lists[position] = batch.values_of(data, column.type)
-        return list(zip(*lists, strict=True))
 
     def add(self, batch: Batch) -> int:
         """The same through Python values: for generated columns, triggers, and keys that are computed."""
@@ -463,13 +405,13 @@ class _Ingest:
         rows: Iterable[Row] = zip(*lists, strict=True)
         if layout.generated or layout.checks or layout.triggers:
             completed = []
-            with _RowInErrors(batch) as at:
+            with RowInErrors(batch) as at:
                 for at.row, row in enumerate(rows):
                     completed.append(writer.checked(row))
             return completed
         for position in layout.not_null:
             if None in lists[position]:
-                with _RowInErrors(batch) as at:
+                with RowInErrors(batch) as at:
                     at.row = lists[position].index(None)
                     raise violations.not_null(self.table, position, tuple(values[at.row] for values in lists))
         return rows
@@ -481,7 +423,7 @@ class _Ingest:
         new_keys = [key for key in set(keys) - verified if key]
         parents = self.rows.space.multi_get(new_keys)
         missing = {key for key, parent in zip(new_keys, parents, strict=True) if parent is None}
-        with _RowInErrors(batch) as at:
+        with RowInErrors(batch) as at:
             for at.row, (key, row) in enumerate(zip(keys, rows, strict=True)):
                 if key == b"" or key in missing:
                     outgoing.require_parent(self.rows.transaction.core, self.rows, row)

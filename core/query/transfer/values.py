@@ -68,6 +68,20 @@ class Batch:
         return Batch(self.names, columns, stop - start, lambda row: self.locate(start + row), self.is_converted)
 
 
+class RowInErrors:
+    """Prefixes an error's message with the location of the current row."""
+
+    def __init__(self, batch: Batch) -> None:
+        self.batch, self.row = batch, 0
+
+    def __enter__(self) -> RowInErrors:
+        return self
+
+    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+        if isinstance(error, QueryError):
+            error.args = (f"{self.batch.locate(self.row)}: {error}", *error.args[1:])
+
+
 def values_of(column: Any, target: Type, locate: Callable[[int], str]) -> list[Any]:
     """A column of a batch as values of a stored column's type. DatatypeMismatch, FeatureNotSupported, and the errors of
     casts."""
