@@ -22,7 +22,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.constants import KIND_POINTER
+from phantomdb.core._ext.storage.constants import KIND_POINTER, KIND_RANGE_DELETE
 from phantomdb.core._ext.storage.files import FileSystem
 from phantomdb.core._ext.storage.hashing import crc32c_of
 from phantomdb.core._ext.storage.log_salvage import check_records, replay_log
@@ -51,7 +51,8 @@ def operations_of(ts: int, payload: bytes) -> Iterator[Operation]:
         key_size, start = varint(payload, position + 3)
         value_size, middle = varint(payload, start + key_size)
         position = middle + value_size
-        yield kind, slot, payload[start:start + key_size], payload[middle:position]
+        if kind != KIND_RANGE_DELETE or slot == 0:        # else it only marks late versions: late.pxd
+            yield kind, slot, payload[start:start + key_size], payload[middle:position]
 
 
 def varint(data: bytes, position: int) -> tuple[int, int]:
