@@ -155,12 +155,15 @@ class ChangedKeys:
             return True
 
     def _exclude_spread_tables(self, now: int) -> None:
-        """A cursor over this store's own log has no changes of rows that lie in groups."""
+        """A cursor over this store's own log has no changes of rows that lie in groups, and has those of a large
+        transaction later than their timestamp."""
         if self._store.engine.has_rules and isinstance(self._feed, FeedCursor):
             from phantomdb.core.storage.spread.rules import Rules
             rules = Rules(self._store.engine)
             for prefix, changes in self._tables.items():
-                changes.is_fed = changes.is_fed and rules.of(int.from_bytes(prefix), now) is None
+                start, stop = (bytes((ROWS_PREFIX,)) + bound for bound in changes.range)
+                changes.is_fed = (changes.is_fed and not rules.changed_since(changes.until, start, stop)
+                                  and rules.of(int.from_bytes(prefix), now) is None)
 
     def _read_feed(self, feed: FeedCursor, now: int) -> int:
         """Records the commits up to `now` at least, and returns how far it came."""

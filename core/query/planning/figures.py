@@ -15,7 +15,7 @@ from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from itertools import compress, filterfalse, repeat
 from operator import eq, is_
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.row_reads import sample_rows
 from phantomdb.core._ext.storage.keyspace import KeySpace
@@ -27,6 +27,9 @@ from phantomdb.core.query.values.field_values import field_reader
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import TableStore
 from phantomdb.core.values import ANY, Kind
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.planning.foreign_changes import ForeignChanges
 
 COUNTED_ROWS = 20_000                    # counted one by one, in some milliseconds; the rest is estimated
 MOST_FACTOR = 50.0  # limits the estimate, as a multiple of the counted rows, if keys are not numbers
@@ -162,6 +165,7 @@ class FiguresCache:
         self._analyzed: dict[int, int] = {}                  # ... at the time of the last ANALYZE
         self._seen: dict[int, int] = {}
         self._known: dict[int, tuple[Table, TableFigures]] = {}
+        self.foreign: ForeignChanges | None = None           # on a node of a cluster
 
     def note(self, table: int, count: int) -> None:
         """Notes that `count` rows of the table have changed, or are about to."""
@@ -199,6 +203,10 @@ class FiguresCache:
             finally:
                 core.track_reads(tracks)
         self._known[table.id] = table, figures
+        if self._tables.store.engine.routing is not None:
+            from phantomdb.core.query.planning.foreign_changes import ForeignChanges
+            self.foreign = self.foreign or ForeignChanges(self._tables.store, self, CHANGED_ROWS + 1)
+            self.foreign.follow(table.id, figures.row_count, figures.changed_limit - self.changed.get(table.id, 0))
         return figures
 
     def size_of(self, table: Table) -> tuple[float, float]:
