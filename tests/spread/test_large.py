@@ -90,9 +90,9 @@ def test_nobody_sees_it_half_finished_even_after_its_leader_is_gone(db: phantomd
     older.sql("INSERT INTO other VALUES (2)")
     with pytest.raises(RetryableConflict):
         older.commit()
-    for owner, name in ((Rules, "_wait_at_gate"), (Participant, "read")):
-        monkeypatch.setattr(owner, name, lambda *arguments, real=getattr(owner, name), **more: (
-            is_waiting.set(), real(*arguments, **more))[1])
+    owner, name = (Participant, "read") if clause else (Rules, "_wait_at_gate")
+    real = getattr(owner, name)
+    monkeypatch.setattr(owner, name, lambda *arguments, **more: is_waiting.set() or real(*arguments, **more))
     with ThreadPoolExecutor() as threads:
         readers = [threads.submit(by_vector, db, SUM),
                    threads.submit(lambda: db.sql(f"SELECT n FROM t WHERE id = {ROWS}").fetchall())]

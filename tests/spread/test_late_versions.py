@@ -25,7 +25,7 @@ Write = tuple[bytes, bytes | None, bytes | None]             # as decode() gives
 
 
 def batch(writes: list[Write]) -> bytes:
-    return b"".join([encode([(key, value)]) if stop is None else encode_range(key, stop) for key, value, stop in writes])
+    return b"".join([encode_range(key, stop) if stop else encode([(key, value)]) for key, value, stop in writes])
 
 
 class Group:
