@@ -281,7 +281,7 @@ def create_index(catalog: Catalog, table: int, definition: IndexDefinition) -> C
         raise DatatypeMismatch("argument of WHERE must be type boolean", table=of.name)
     _check_expiry(of, definition.columns, definition.ttl_s)
     name = names.checked(definition.name) if definition.name else names.for_relation(
-        catalog, of, names.index_columns(of, definition.columns), "idx")
+        catalog, of, names.index_columns(of, definition.columns, catalog), "idx")
     index = Index(catalog.new_id(), name, definition.columns, is_unique=definition.is_unique,
                   nulls_distinct=definition.nulls_distinct, predicate=definition.predicate,
                   is_multi_key=definition.is_multi_key, ttl_s=definition.ttl_s, state=IndexState.WRITE_ONLY,

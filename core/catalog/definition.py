@@ -84,6 +84,7 @@ class ColumnDefinition:
     sequence: SequenceDefinition | None = None
     comment: str = ""
     domain: int | None = None
+    collation: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -239,7 +240,8 @@ def new_column(table: str, others: Iterable[Column], number: int, definition: Co
         raise SyntaxFailure(f'multiple default values specified for column "{name}" of table "{table}"', table=table,
                             column=name)
     return Column(number, name, definition.type, definition.is_nullable and not has_sequence, definition.default,
-                  definition.generated, definition.identity, comment=definition.comment, domain=definition.domain)
+                  definition.generated, definition.identity, comment=definition.comment, domain=definition.domain,
+                  collation=definition.collation)
 
 
 def check_expressions(table: Table, column: Column) -> None:

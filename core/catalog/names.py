@@ -43,14 +43,16 @@ def for_constraint(table: Table, columns: Sequence[str], label: str) -> str:
     return _free(table.name, "_".join(columns), label, taken.__contains__)
 
 
-def index_columns(table: Table, columns: Sequence[IndexColumn]) -> list[str]:
-    """What represents each column in the name of an index."""
+def index_columns(table: Table, columns: Sequence[IndexColumn], catalog: Catalog | None = None) -> list[str]:
+    """What represents each column in the name of an index. `catalog`: for the names of users' functions."""
     names: list[str] = []
     for column in columns:
         if column.column is not None:
             base = table.column_by_id(column.column).name
         else:
             base = _expression_name(column.expression.bound) if column.expression else "expr"
+            called = plan.called_routine(column.expression and column.expression.with_calls)
+            base = catalog.objects[called].name if catalog is not None and called is not None else base
         name, number = base, 0
         while name in names:
             number += 1

@@ -118,6 +118,7 @@ class Column:
     missing: object = None                               # the value in rows written before ADD COLUMN
     comment: str = ""
     domain: int | None = None                            # id of its domain; `type` is then the domain's base type
+    collation: str = ""                                  # as declared; all that there are order by code point
 
 
 ROW_ID = 0                                               # column id of the hidden key; a user's columns begin at 1

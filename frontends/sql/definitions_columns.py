@@ -32,10 +32,12 @@ _TIMED = ("deferrable", "initdeferred")
 _OF_COLUMN = ("CONSTR_NULL", "CONSTR_NOTNULL", "CONSTR_DEFAULT", "CONSTR_GENERATED", "CONSTR_IDENTITY")
 
 
-def check_collation(names: list[Node], position: int | None = None) -> None:
+def check_collation(names: list[Node], position: int | None = None) -> str:
+    """The name of the collation; "" for the default one."""
     if names and names_of(names)[-1] not in _COLLATIONS:
         raise FeatureNotSupported('collations other than "C" are not supported: text is ordered by code point',
                                   position=position)
+    return names_of(names)[-1].replace("default", "") if names else ""
 
 
 # -------------------------------------------------------------------- columns
@@ -45,8 +47,8 @@ def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
     FeatureNotSupported, UndefinedObject: no such type; and all errors of definitions_expressions.py."""
     only(work, node, "colname", "typeName", "collClause", "constraints")
     name, position = node["colname"], node.get("location")
-    if collation := node.get("collClause", {}):
-        check_collation(collation["collname"], collation.get("location"))
+    collation = node.get("collClause", {})
+    declared = check_collation(collation.get("collname", []), collation.get("location"))
     constraints = [item["Constraint"] for item in node.get("constraints", ())]
     type_ = stored_type(node["typeName"], work.names)
     nullable: set[bool] = set()
@@ -80,7 +82,7 @@ def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
         nullable |= set() if domain.is_nullable else {False}
         if domain.default is not None and not values.keys() & {"default", "generated", "sequence"}:
             values["default"] = domain.default
-    return ColumnDefinition(name, type_, False not in nullable, **values)
+    return ColumnDefinition(name, type_, False not in nullable, collation=declared, **values)
 
 
 def own_constraints(node: Node) -> list[Node]:

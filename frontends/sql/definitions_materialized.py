@@ -28,7 +28,7 @@ def bind_create_materialized(work: Work, node: Node) -> None:
     text = work.statement.between(start)
     for ending in ("WITH NO DATA", "WITH DATA"):
         if " ".join(text.upper().split()).endswith(ending):
-            text = text[:text.upper().rindex("WITH")]
+            text = text[:text.upper().rindex("WITH")].rstrip()
     definition = view_definition(work.queries, name.name, names_of(into.get("colNames", [])), node["query"], text)
     depends_on = tuple(sorted(tables_of(definition.query) | set(definition.views)))
     bind_create_as(work, {**node, "objtype": "OBJECT_TABLE"})

@@ -237,7 +237,7 @@ def _copied_column(catalog: Catalog, column: Column, options: set[str], numbers:
     return d.ColumnDefinition(
         column.name, column.type, column.is_nullable, default,
         None if generated is None else _renumbered(generated, numbers), column.identity if sequence else "", sequence,
-        column.comment if "COMMENTS" in options else "", column.domain)
+        column.comment if "COMMENTS" in options else "", column.domain, column.collation)
 
 
 def _next_value(catalog: Catalog, sequence: int) -> plan.Expression:

@@ -28,7 +28,7 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node)
     """`node`: the ColumnDef with the new type of column `name`. UndefinedColumn, UndefinedObject, DatatypeMismatch, and
     all errors of alteration.change_type()."""
     only(work, node, "typeName", "collClause", "raw_default")
-    check_collation(node.get("collClause", {}).get("collname", []), node.get("location"))
+    collation = check_collation(node.get("collClause", {}).get("collname", []), node.get("location"))
     if is_serial(node["typeName"]):
         raise UndefinedObject(f'type "{name_of_type(node["typeName"])}" does not exist',
                               position=node["typeName"].get("location"))
@@ -43,8 +43,9 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node)
             replace(other, domain=None if domain is None else domain.id) if other is column else other
             for other in of.columns]))
         catalog, column = catalog.with_object(of), column_of(of, name)
-    after = replace(of, columns=tuple(replace(other, type=type_, default=_default(queries, other, type_))
-                                      if other is column else other for other in of.columns))
+    after = replace(of, columns=tuple(replace(other, type=type_, default=_default(queries, other, type_),
+                                              collation=collation) if other is column else other
+                                      for other in of.columns))
     columns = x.Columns.of(after)
 
     def names_it(expression: StoredExpression | None) -> bool:

@@ -141,7 +141,7 @@ def test_expressions_follow_a_column_that_was_renamed(sql: SqlSession) -> None:
                    ALTER TABLE item ALTER "new n" TYPE bigint, ALTER y TYPE varchar(9)""")
     shown = "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'item'::regclass ORDER BY conname"
     assert rows(sql, shown) == [("CHECK ((d ? 'n'::text))",), ('CHECK ((("new n" > 0) AND ("new n" < 9)))',),
-                                ("CHECK ((length(('äöü n'::text || y)) > \"new n\"))",)]
+                                ("CHECK ((length(('äöü n'::text || (y)::text)) > \"new n\"))",)]
     assert rows(sql, "SELECT indexdef FROM pg_indexes WHERE indexname = 'by_n'") == [
-        ('CREATE INDEX by_n ON public.item USING btree ((("new n" + 1)), lower(y)) WHERE ("new n" > 3)',)]
+        ('CREATE INDEX by_n ON public.item USING btree ((("new n" + 1)), lower((y)::text)) WHERE ("new n" > 3)',)]
     assert ("(now() AT TIME ZONE 'utc')",) in rows(sql, "SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef")

@@ -81,6 +81,8 @@ def _beyond(key: Sequence[plan.Expression], point: _Point, operator: str) -> pla
         return plan.TRUE if (first == MINVALUE) is (operator == ">=") else plan.FALSE
     if len(key) == 1:
         return builder.compare(operator, key[0], first)
+    if isinstance(point[1], str):
+        return builder.compare(operator[0] + "=" * (_beyond(key[1:], point[1:], operator) == plan.TRUE), key[0], first)
     return _any([builder.compare(operator[0], key[0], first),
                  _all([builder.compare("=", key[0], first), _beyond(key[1:], point[1:], operator)])])
 
@@ -94,8 +96,9 @@ def _within(partitioning: Partitioning, bound: Bound) -> plan.Expression:
     if bound.low:
         return _all([*present, _beyond(key, bound.low, ">="), _beyond(key, bound.high, "<")])
     values = [value for value in bound.listed if value != plan.Literal(value.type, None)]
-    listed = [_all([*present, plan.Call(BOOL, "in", (key[0], *values))])] if values else []
-    return _any(listed + [plan.Call(BOOL, "is null", (key[0],))] * (len(values) < len(bound.listed)))
+    listed = [plan.Call(BOOL, "in", (key[0], *values))] * bool(values)
+    return _any([plan.Call(BOOL, "is null", (key[0],)), *listed]) if len(values) < len(bound.listed) else _all(
+        [*present, *listed])
 
 
 def _within_any(partitioning: Partitioning, bounds: Sequence[Bound]) -> plan.Expression:

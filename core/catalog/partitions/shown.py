@@ -106,7 +106,7 @@ def as_table(catalog: Catalog, item: Table | View) -> Table | View:
         return name
 
     table = replace(table, indexes=tuple([index if index.partition == item.id else replace(index, name=name_of(
-        index.id, [] if index.is_primary else names.index_columns(root, index.columns),
+        index.id, [] if index.is_primary else names.index_columns(root, index.columns, catalog),
         "pkey" if index.is_primary else "key" if index.is_constraint else "idx")) for index in table.indexes]))
     if root.has_hidden_key:
         return table

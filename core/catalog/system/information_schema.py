@@ -124,6 +124,9 @@ def _properties(context: VirtualContext, of: Table, column: Column) -> dict[str,
     text = partial(definitions.default_text, context.catalog, of, column)
     row: dict[str, object] = {"column_default": text} if column.generated is None else {
         "is_generated": "ALWAYS", "generation_expression": text}
+    if column.collation:
+        row |= {"collation_catalog": context.database, "collation_schema": "pg_catalog",
+                "collation_name": column.collation}
     if column.domain is not None:
         row |= named(context, "domain", context.catalog.domain(column.domain))
     if column.identity and column.sequence is not None:

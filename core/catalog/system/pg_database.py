@@ -66,10 +66,11 @@ def _tablespaces(_context: VirtualContext) -> Iterator[Row]:
 
 
 @table("pg_catalog.pg_language", """oid oid, lanname name, lanowner oid=10, lanispl bool, lanpltrusted bool,
-    lanplcallfoid oid=0, laninline oid=0, lanvalidator oid=0, lanacl text[]""")
+    lanplcallfoid oid, laninline oid=0, lanvalidator oid=0, lanacl text[]""")
 def _languages(_context: VirtualContext) -> Iterator[Row]:
     for name, number in oids.LANGUAGES.items():
-        yield {"oid": number, "lanname": name, "lanispl": name == "plpgsql", "lanpltrusted": name != "internal"}
+        yield {"oid": number, "lanname": name, "lanispl": name == "plpgsql", "lanpltrusted": name != "internal",
+               "lanplcallfoid": oids.hashed_oid("plpgsql_call_handler") * (name == "plpgsql")}
 
 
 # -------------------------------------------------------------------- extensions

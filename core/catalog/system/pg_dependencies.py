@@ -176,6 +176,7 @@ def comments(directory: Directory) -> dict[Address, str]:
     found |= {address("trigger", entry.oid): entry.trigger.comment for entry in directory.triggers.values()
               if not entry.parent}
     found |= {address("extension", number): EXTENSIONS[name].summary for name, number in installed(directory).items()}
+    found[address("language", oids.LANGUAGES["plpgsql"])] = EXTENSIONS["plpgsql"].summary
     return {key: text for key, text in found.items() if text}
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import lru_cache, partial
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.names import index_columns
 from phantomdb.core.catalog.objects import (
     TEMPORARY_SCHEMA, Action, Bound, Check, Column, Domain, ForeignKey, Index, IndexColumn, IndexState, Sequence, Table,
     View,
@@ -104,7 +106,7 @@ def _attributes(context: VirtualContext) -> Iterator[Row]:
             for number, column in enumerate(_columns(context, item), 1):
                 yield {"attrelid": oid(item.id), "attnum": number, **inherited, **_column(context, number, column)}
             for entry in context.directory.indexes_by_table[item.id]:
-                yield from _fields(entry.oid, _index_fields(item, entry.index))
+                yield from _fields(entry.oid, _index_fields(context.catalog, item, entry.index))
         elif isinstance(item, View):
             yield from _fields(oid(item.id), zip(item.column_names, item.column_types, strict=True))
         elif isinstance(item, Composite):
@@ -133,6 +135,8 @@ def _column(context: VirtualContext, number: int, column: Column | None) -> dict
     row = {"attname": column.name, **_typed(type_row(column.type), type_modifier(column.type)),
            "attnotnull": not column.is_nullable, "atthasdef": has_default(context.catalog, column),
            "attidentity": column.identity[:1].replace("b", "d"), "attgenerated": "s" if column.generated else ""}
+    if column.collation and row["attcollation"]:
+        row["attcollation"] = oids.COLLATIONS[column.collation]
     if column.domain is not None:
         row |= {"atttypid": oid(column.domain, TYPE), "atttypmod": -1,
                 "attnotnull": not column.is_nullable and context.catalog.domain(column.domain).is_nullable}
@@ -144,10 +148,9 @@ def _part_type(of: Table, part: IndexColumn) -> Type:
                                                                                                     or 0).type
 
 
-def _index_fields(of: Table, index: Index) -> Iterator[tuple[str, Type]]:
-    from phantomdb.core.catalog.names import index_columns
+def _index_fields(catalog: Catalog, of: Table, index: Index) -> Iterator[tuple[str, Type]]:
     parts = (*index.columns, *map(IndexColumn, index.included))
-    for part, name in zip(parts, index_columns(of, parts), strict=True):
+    for part, name in zip(parts, index_columns(of, parts, catalog), strict=True):
         yield str(part.path[-1]) if part.path else name, _part_type(of, part)
 
 

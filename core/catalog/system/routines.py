@@ -139,4 +139,4 @@ def named_by_system_tables() -> Iterator[str]:
         yield from (conversion_function(row, direction) for row in TYPES.values())
         yield from (f"{kind}_{direction}" for kind in ("enum", "domain"))
     yield from ("array_subscript_handler", "heap_tableam_handler", "bthandler", "hashhandler", "gisthandler",
-                "ginhandler", "spghandler", "brinhandler")
+                "ginhandler", "spghandler", "brinhandler", "plpgsql_call_handler")

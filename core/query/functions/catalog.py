@@ -11,6 +11,7 @@ from functools import partial
 from typing import Any
 
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import describe
 from phantomdb.core.catalog.objects import Function, IndexColumn, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.partitions import bounds, tree
@@ -97,11 +98,11 @@ def _serial_sequence(table_name: str, column_name: str) -> str | None:
                  for sequence in catalog.owned_sequences(table.id) if sequence.owner == (table.id, column.id)), None)
 
 
-def _of_function(describe: Callable[[Catalog, Function], str | None],
+def _of_function(text_of: Callable[[Catalog, Function], str | None],
                  built_in: Callable[[routines.BuiltIn], list[int]] | None, number: int) -> str | None:
     """`built_in`: the types that describe a built-in function."""
     if (function := lookup.function(number)) is not None:
-        return describe(_catalog(), function)
+        return text_of(_catalog(), function)
     item = built_in and routines.built_in().get(number)
     return ", ".join(lookup.type_name(_catalog(), type_) for type_ in built_in(item)) if built_in and item else None
 
@@ -159,6 +160,28 @@ def _rows(name: str, arguments: tuple[Type | Like, ...], python: Callable[..., A
     register(Overload(name, FunctionKind.TABLE, arguments, TEXT, python, summary=summary, **more))
 
 
+def _description(system_table: int, number: int, column: int) -> str | None:
+    catalog, directory = _catalog(), lookup.directory()
+    kind = next((name for name, other in oids.SYSTEM_TABLES.items() if other == system_table), "")
+    item = catalog.get(oids.id_of(number))
+    if kind == "pg_class" and isinstance(item, Table) and column:
+        return next((f"column {part.name} of {describe(item)}" for part in item.columns if part.id == column), None)
+    if kind in ("pg_class", "pg_proc") and item is not None:
+        return describe(item)
+    if kind == "pg_constraint" and (constraint := directory.constraints.get(number)):
+        return f"constraint {constraint.name} on {describe(constraint.owner)}"
+    if kind == "pg_trigger" and (entry := directory.triggers.get(number)):
+        return f"trigger {entry.trigger.name} on {describe(entry.table)}"
+    if kind == "pg_attrdef" and (default := directory.defaults.get(number)):
+        return f"default value for column {default[1].name} of {describe(default[0])}"
+    if kind == "pg_rewrite" and item is not None:
+        return f"rule _RETURN on {describe(item)}"
+    if kind == "pg_language":
+        return next((f"language {name}" for name, other in oids.LANGUAGES.items() if other == number), None)
+    return {"pg_class": f"index {lookup.relation_name(number)}", "pg_type": f"type {lookup.type_name(catalog, number)}",
+            "pg_namespace": f"schema {lookup.schema_name(number)}"}.get(kind)
+
+
 def _keywords() -> Iterator[tuple[str, str, str]]:
     meanings = {"C": "unreserved (cannot be function or type name)", "T": "reserved (can be function or type name)",
                 "R": "reserved"}
@@ -174,6 +197,7 @@ _rows("_pg_expandarray", (Like.ARRAY,), lambda items: [(item, place) for place, 
       columns_of=lambda types: (("x", types[0].element), ("n", INT)))
 _define("pg_relation_is_publishable", (_OID,), BOOL, lambda number: _table(number) is not None,
         "whether the relation is a table")
+_define("pg_describe_object", (_OID, _OID, INT), TEXT, _description, "the kind and the name of an object")
 _define("pg_my_temp_schema", (), _OID, lambda: lookup.find_schema("pg_temp") or 0,
         "the schema of the session's temporary objects, or 0")
 _define("pg_get_userbyid", (_OID,), NAME,

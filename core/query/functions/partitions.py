@@ -13,7 +13,7 @@ from phantomdb.core.query.functions.hashes import seeded_hash
 from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.object_names import define
 from phantomdb.core.query.functions.registry import FunctionKind, Like, Overload, Volatility, register
-from phantomdb.core.values import BIGINT, BOOL, INT, REGCLASS, Kind, Type
+from phantomdb.core.values import BIGINT, BOOL, INT, OID, REGCLASS, TEXT, Kind, Type
 
 _SEED, _COMBINER, _MASK = 0x7A5B22367996DCFD, 0x49A0F4DD15E5A8E3, (1 << 64) - 1
 _EPOCH, _MICROSECOND = datetime.datetime(2000, 1, 1), datetime.timedelta(microseconds=1)
@@ -48,9 +48,9 @@ def _remainder_of(types: Sequence[Type]) -> Callable[..., int]:
     return remainder
 
 
-def _above(name: str) -> list[int]:
+def _above(relation: int | str) -> list[int]:
     """The relation and those above it; none if it is neither partitioned nor a partition."""
-    catalog, number = lookup.catalog(), id_of(lookup.relation_oid(name))
+    catalog, number = lookup.catalog(), id_of(lookup.relation_oid(str(relation)))
     return tree.ancestors(catalog, number) if tree.partition_of(catalog, number) or tree.partitioning_of(
         catalog, number) else []
 
@@ -59,8 +59,8 @@ def _name(number: int) -> str:
     return lookup.relation_name(oid(number))
 
 
-def _tree(name: str) -> Iterator[tuple[str, str | None, bool, int]]:
-    catalog, top = lookup.catalog(), _above(name)
+def _tree(relation: int | str) -> Iterator[tuple[str, str | None, bool, int]]:
+    catalog, top = lookup.catalog(), _above(relation)
     paths = [tree.ancestors(catalog, number) for number in top[:1] + (tree.descendants(catalog, top[0]) if top else [])]
     for path in sorted(paths, key=len):
         yield (_name(path[0]), _name(path[1]) if path[1:] else None, tree.partitioning_of(catalog, path[0]) is None,
@@ -69,11 +69,13 @@ def _tree(name: str) -> Iterator[tuple[str, str | None, bool, int]]:
 
 scalar("partition remainder", (BIGINT, Like.ANY), BIGINT, _remainder_of, None,
        "the remainder of the hash of a partition key", is_variadic=True, is_strict=False, is_made_for_types=True)
-define("pg_partition_root", (REGCLASS,), REGCLASS, lambda name: next(map(_name, _above(name)[-1:]), None),
-       "the table at the top of a partition's tree")
-register(Overload("pg_partition_ancestors", FunctionKind.TABLE, (REGCLASS,), REGCLASS,
-                  lambda name: [(_name(number),) for number in _above(name)], columns=(("relid", REGCLASS),),
-                  volatility=Volatility.STABLE, summary="a partition and the tables above it"))
-register(Overload("pg_partition_tree", FunctionKind.TABLE, (REGCLASS,), REGCLASS, _tree, volatility=Volatility.STABLE,
-                  columns=(("relid", REGCLASS), ("parentrelid", REGCLASS), ("isleaf", BOOL), ("level", INT)),
-                  summary="a partitioned table and all its partitions"))
+for _type in (OID, TEXT):
+    define("pg_partition_root", (_type,), REGCLASS, lambda relation: next(map(_name, _above(relation)[-1:]), None),
+           "the table at the top of a partition's tree")
+    register(Overload("pg_partition_ancestors", FunctionKind.TABLE, (_type,), REGCLASS,
+                      lambda relation: [(_name(number),) for number in _above(relation)],
+                      columns=(("relid", REGCLASS),),
+                      volatility=Volatility.STABLE, summary="a partition and the tables above it"))
+    register(Overload("pg_partition_tree", FunctionKind.TABLE, (_type,), REGCLASS, _tree, volatility=Volatility.STABLE,
+                      columns=(("relid", REGCLASS), ("parentrelid", REGCLASS), ("isleaf", BOOL), ("level", INT)),
+                      summary="a partitioned table and all its partitions"))
