@@ -10,7 +10,7 @@ from phantomdb.core.catalog.constraints import (
     SELF, CheckDefinition, ConstraintDefinition, ForeignKeyDefinition, KeyDefinition, ReferenceDefinition,
 )
 from phantomdb.core.catalog.definition import ColumnDefinition, SequenceDefinition
-from phantomdb.core.catalog.objects import Action
+from phantomdb.core.catalog.objects import Action, View
 from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure
 from phantomdb.frontends.sql import definitions_expressions as x
 from phantomdb.frontends.sql.datatypes import domain_of, is_serial, stored_type
@@ -158,6 +158,10 @@ def _bind_foreign_key(work: Work, names: Names, node: Node, own: tuple[int, str]
         raise FeatureNotSupported("MATCH PARTIAL, and MATCH FULL of several columns, are not supported",
                                   position=position)
     is_own = own is not None and own[1] == target.name and own[0] in names.path(target.schema, target.position)
+    named = None if is_own else names.find(target.name, target.schema, target.position)
+    if isinstance(named, View) and named.partition is not None:
+        raise FeatureNotSupported("a foreign key cannot reference a partition; reference the partitioned table",
+                                  position=position)
     table = SELF if is_own else names.table(target.name, target.schema, target.position).id
     on_delete, on_update = _ACTIONS[node["fk_del_action"]], _ACTIONS[node["fk_upd_action"]]
     timing = _timing(node)

@@ -1,4 +1,4 @@
-"""EXPLAIN: the plan of a statement as an indented text or as JSON, and with ANALYZE what running it took.
+"""EXPLAIN: the plan of a statement as text, JSON, XML or YAML, and with ANALYZE what running it took.
 
     EXPLAIN SELECT * FROM t WHERE id = 1
 
@@ -71,6 +71,10 @@ def _explained(sql: BaseSqlSession, bound: BoundStatement, parameters: Any, opti
                                "Executor": _EXECUTORS[is_for_rows], **measured}
     if options["format"] == "json":
         return result_of(["QUERY PLAN"], [JSON], [([{"Plan": _as_json(root), **figures}],)], "EXPLAIN")
+    if options["format"] != "text":
+        from phantomdb.frontends.sql.explain_formats import as_xml, as_yaml
+        spelled = (as_xml if options["format"] == "xml" else as_yaml)({"Plan": _as_json(root), **figures})
+        return result_of(["QUERY PLAN"], [TEXT], [(spelled,)], "EXPLAIN")
     lines = [*_lines(root, 0), *(f"{name}: {_figure(name, value)}" for name, value in figures.items())]
     return result_of(["QUERY PLAN"], [TEXT], [(line,) for line in lines], "EXPLAIN")
 
@@ -90,9 +94,7 @@ def _options(nodes: list[Node]) -> dict[str, str]:
     """The options by name, without those that are off."""
     options = options_of(nodes, {*_SWITCHES, "format"}, "EXPLAIN")
     form = options.pop("format", "text").lower()
-    if form in ("xml", "yaml"):
-        raise FeatureNotSupported(f"EXPLAIN (FORMAT {form})", position=location_of(nodes))
-    if form not in ("text", "json"):
+    if form not in ("text", "json", "xml", "yaml"):
         raise InvalidParameterValue(f'unrecognized value for EXPLAIN option "format": "{form}"',
                                     position=location_of(nodes))
     return {"format": form} | {name: value for name, value in options.items() if is_true(value, name)}

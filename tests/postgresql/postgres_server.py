@@ -4,6 +4,7 @@ from __future__ import annotations
 import os
 import pwd
 import shutil
+import socket
 import subprocess
 import tempfile
 from pathlib import Path
@@ -27,10 +28,14 @@ def folder_of_programs() -> Path | None:
 
 
 class PostgresServer:
-    """Runs until stop()."""
+    """Runs until stop(). `has_port`: it listens on 127.0.0.1, too, for clients that know no sockets in folders."""
 
-    def __init__(self, programs: Path) -> None:
-        self.programs = programs
+    def __init__(self, programs: Path, *, has_port: bool = False) -> None:
+        self.programs, self.port, chosen = programs, 5432, _SETTINGS
+        if has_port:
+            with socket.create_server(("127.0.0.1", 0)) as free:
+                self.port = free.getsockname()[1]
+            chosen = _SETTINGS | {"listen_addresses": "127.0.0.1", "port": str(self.port)}
         self.folder = tempfile.mkdtemp(prefix="judge-")      # short: a socket's path has 107 bytes
         # it refuses to run as root
         self._user: dict[str, Any] = {}
@@ -40,7 +45,7 @@ class PostgresServer:
             self._user = {"user": nobody.pw_uid, "group": nobody.pw_gid, "extra_groups": []}
         try:
             self._run("initdb", *_INITDB)
-            settings = " ".join(f"-c {name}='{value}'" for name, value in _SETTINGS.items())
+            settings = " ".join(f"-c {name}='{value}'" for name, value in chosen.items())
             self._run("pg_ctl", "start", "--wait", "--silent", f"--log={self.folder}/log",
                       f"--options=-k {self.folder} {settings}")
         except BaseException:
@@ -55,7 +60,7 @@ class PostgresServer:
             raise RuntimeError(f"{program}: {done.stderr}{log.read_text() if log.exists() else ''}")
 
     def connect(self) -> psycopg.Connection[Any]:
-        return psycopg.connect(host=self.folder, user="judge", dbname="postgres", autocommit=True)
+        return psycopg.connect(host=self.folder, port=self.port, user="judge", dbname="postgres", autocommit=True)
 
     def stop(self) -> None:
         self._run("pg_ctl", "stop", "--mode=immediate", "--silent")

@@ -147,7 +147,6 @@ def test_verbose_and_prepared(database: phantomdb.Database) -> None:
 
 @pytest.mark.parametrize(("text", "kind"), [
     ("EXPLAIN CREATE TABLE x AS SELECT 1", e.FeatureNotSupported), ("EXPLAIN CREATE TABLE x (a int)", e.SyntaxFailure),
-    ("EXPLAIN (FORMAT YAML) SELECT 1", e.FeatureNotSupported),
     ("EXPLAIN (FORMAT HTML) SELECT 1", e.InvalidParameterValue),
     ("EXPLAIN (ANALYZE, NONSENSE) SELECT 1", e.SyntaxFailure),
     ("EXPLAIN SELECT * FROM nowhere", e.UndefinedTable), ("EXPLAIN", e.SyntaxFailure),

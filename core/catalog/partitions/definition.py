@@ -125,6 +125,9 @@ def _declaring(catalog: Catalog, root: Table, own: Table) -> Table:
             index.ttl_s is not None for index in own.indexes):
         raise FeatureNotSupported("a partition has no triggers FOR EACH STATEMENT, no foreign keys NOT ENFORCED and no "
                                   "expiry of its own; declare them on the partitioned table", table=own.name)
+    if own.policies or own.has_row_security:
+        raise FeatureNotSupported("a partition has no row security of its own; the policies of the partitioned table "
+                                  "hold for its rows", table=own.name)
     for column in own.columns:
         # a dump gives a partition the sequence of its table, perhaps before the table
         default = root.column_by_id(column.id).default

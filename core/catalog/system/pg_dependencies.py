@@ -30,9 +30,10 @@ def _relation(number: int, column: int = 0) -> Address:
     return address("class", oid(number), column)
 
 
-def used_by(catalog: Catalog, value: object) -> set[Address]:
-    """The functions, types and tables in expressions or plans."""
-    used = set()
+def used_by(directory: Directory, value: object) -> set[Address]:
+    """The functions, types and relations in expressions or plans."""
+    from phantomdb.core.query.session_services import relation_named
+    catalog, used = directory.catalog, set()
     for part in parts(value):
         if (function := plan.called_routine(part)) is not None:
             used.add(address("proc", oid(function)))
@@ -40,6 +41,11 @@ def used_by(catalog: Catalog, value: object) -> set[Address]:
             used.add(address("type", oid(part.id, TYPE)))
         elif isinstance(part, plan.Scan):
             used.add(_relation(part.table))
+        elif isinstance(part, plan.Call) and part.name in ("nextval", "currval", "regclass") and isinstance(
+                name := part.arguments[0], plan.Literal):
+            path = ("public", *(schema.name for schema in directory.schemas))
+            named = directory.database and relation_named(catalog, directory.database.id, path, str(name.value))
+            used |= {_relation(named.id)} if named else set()
     return used
 
 
@@ -61,7 +67,7 @@ def _of_objects(directory: Directory) -> Iterator[Dependency]:
         if isinstance(item, Table):
             for column in item.columns:
                 yield from _on_types(_relation(item.id, column.id), [declared_oid(column.type, column.domain)])
-            yield from ((own, used, "n") for used in used_by(catalog, item.partitioning))
+            yield from ((own, used, "n") for used in used_by(directory, item.partitioning))
             if (partition := directory.partition(item)) is not None:
                 yield own, _relation(partition.parent), "a"
         elif isinstance(item, Sequence) and item.owner is not None:
@@ -70,12 +76,12 @@ def _of_objects(directory: Directory) -> Iterator[Dependency]:
             yield own, _relation(*item.owner), "i" if is_identity else "a"
         elif isinstance(item, Function):
             yield from _on_types(own, [*(part.type for part in routines.parameters(item)), routines.result_oid(item)])
-            yield from ((own, used, "n") for used in used_by(catalog, item.parameters))
+            yield from ((own, used, "n") for used in used_by(directory, item.parameters))
         elif isinstance(item, Domain):
-            yield from ((own, used, "n") for used in used_by(catalog, (item.type, item.default)))
+            yield from ((own, used, "n") for used in used_by(directory, (item.type, item.default)))
         elif isinstance(item, Composite):
             yield _relation(item.id), own, "i"
-            yield from ((own, used, "n") for used in used_by(catalog, item.types))
+            yield from ((own, used, "n") for used in used_by(directory, item.types))
         if isinstance(view := item.materialized if isinstance(item, Table) else item, View):
             yield from _of_view(directory, view)
 
@@ -83,7 +89,7 @@ def _of_objects(directory: Directory) -> Iterator[Dependency]:
 def _of_view(directory: Directory, view: View) -> Iterator[Dependency]:
     rule, catalog = address("rewrite", oid(view.id)), directory.catalog
     yield rule, _relation(view.id), "i"
-    used = used_by(catalog, view.query) | set(map(_relation, view.depends_on))
+    used = used_by(directory, view.query) | set(map(_relation, view.depends_on))
     for of in map(catalog.get, view.depends_on):
         if isinstance(of,
                       Table) and (columns := [column for column in of.columns if uses_column(view, of.id, column.id)]):
@@ -105,11 +111,10 @@ def _grouped_by_key(catalog: Catalog, view: View) -> set[int]:
 
 
 def _of_parts(directory: Directory) -> Iterator[Dependency]:
-    catalog = directory.catalog
     for number, (of, column) in directory.defaults.items():
         own = address("attrdef", number)
         yield own, _relation(of.id, column.id), "i" if column.generated else "a"
-        yield from ((own, used, "n") for used in used_by(catalog, (column.default, column.generated)))
+        yield from ((own, used, "n") for used in used_by(directory, (column.default, column.generated)))
         if column.sequence is not None:
             yield own, _relation(column.sequence), "n"
     for entry in directory.indexes.values():
@@ -117,7 +122,7 @@ def _of_parts(directory: Directory) -> Iterator[Dependency]:
         if not entry.index.is_constraint:
             yield from ((own, _relation(entry.table.id, number), "a")
                         for number in index_columns_of(entry.index) or (0,))
-        yield from ((own, used, "n") for used in used_by(catalog, entry.index))
+        yield from ((own, used, "n") for used in used_by(directory, entry.index))
         if entry.parent:
             yield own, address("class", entry.parent), "P"
     for constraint in directory.constraints.values():
@@ -126,7 +131,7 @@ def _of_parts(directory: Directory) -> Iterator[Dependency]:
             yield own, address("type", oid(owner.id, TYPE)), "a"
         else:
             yield from ((own, _relation(owner.id, number), "a") for number in constraint.columns or (0,))
-        yield from ((own, used, "n") for used in used_by(catalog, item))
+        yield from ((own, used, "n") for used in used_by(directory, item))
         if isinstance(item, ForeignKey):
             yield from ((own, _relation(item.target, number), "n") for number in item.target_columns)
             yield own, address("class", constraint.index), "n"
@@ -138,7 +143,7 @@ def _of_parts(directory: Directory) -> Iterator[Dependency]:
         own = address("trigger", trigger.oid)
         yield own, _relation(trigger.table.id), "a"
         yield own, address("proc", oid(trigger.trigger.function)), "n"
-        yield from ((own, used, "n") for used in used_by(catalog, trigger.trigger.condition))
+        yield from ((own, used, "n") for used in used_by(directory, trigger.trigger.condition))
 
 
 @lru_cache(maxsize=1)

@@ -21,7 +21,7 @@ from typing import Any, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core.bounded import Bounded
-from phantomdb.core.query.errors import DatatypeMismatch, UndefinedFunction
+from phantomdb.core.query.errors import DatatypeMismatch, FeatureNotSupported, UndefinedFunction
 from phantomdb.core.query.functions.index import NAMES
 from phantomdb.core.query.values import coercion
 from phantomdb.core.values import BOOL, Kind, Type
@@ -193,6 +193,8 @@ def resolve(name: str, types: Sequence[Type], *, untyped: Sequence[bool] | None 
     if name in _FORMS:                                       # these parts of the language take values of one type
         raise DatatypeMismatch(f"{name.upper()} types {' and '.join(dict.fromkeys(shown))} cannot be matched",
                                position=position)
+    if not candidates and name in _OF_SEARCH:
+        raise FeatureNotSupported(f"{name}: text search and vectors are not supported", position=position)
     hint = "; convert the arguments with CAST" if candidates else _hint(name)
     operator = _SYMBOLS.get(name, name)
     if operator.replace("_", "a").isidentifier():
@@ -201,6 +203,11 @@ def resolve(name: str, types: Sequence[Type], *, untyped: Sequence[bool] | None 
     raise UndefinedFunction(f"operator does not exist: {written}{hint}", position=position)
 
 
+_OF_SEARCH = frozenset("""
+    to_tsvector to_tsquery plainto_tsquery phraseto_tsquery websearch_to_tsquery setweight ts_rank ts_rank_cd
+    ts_headline
+    similarity word_similarity show_trgm unaccent l2_distance cosine_distance inner_product
+    <-> <=> <#> <% %>""".split())
 _FORMS = {"coalesce", "greatest", "least"}
 # PostgreSQL's operator for each word of the language, as its messages name it.
 _SYMBOLS = {

@@ -1,0 +1,53 @@
+"""pg_dump both ways. Two databases count as equal if PostgreSQL's dumps of them are, and their views show the same."""
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+from both_servers import Both, Server, script
+
+
+def statements(dump: str) -> list[str]:
+    """Without comments and the queries of views, which each server spells in its own way; rows in any order. The
+    schema public has another owner here."""
+    text = re.sub(r"(?ms)^(CREATE (?:MATERIALIZED )?VIEW \S+) .*?;$", r"\1", dump)
+    text = re.sub(r"(?ms)(?<=FROM stdin;\n).*?^(?=\\\.)", lambda rows: "".join(sorted(rows[0].splitlines(True))), text)
+    return [line for line in text.splitlines() if line and not line.startswith(("--", "\\restrict", "\\unrestrict",
+                                                                                    "ALTER SCHEMA public OWNER"))]
+
+
+def views(server: Server, database: str) -> object:
+    with server.connect(database) as connection:
+        names = connection.execute("""SELECT oid::regclass::text FROM pg_class WHERE relkind IN ('v', 'm')
+            AND relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace) ORDER BY 1""")
+        return server.answers(database, [f"SELECT to_jsonb(v) FROM {name} v" for name, in names])
+
+
+@pytest.mark.parametrize("name", ["shop", "partitions", "changed"])
+def test_dumps_load_into_the_other_server(both: Both, name: str) -> None:
+    first, second = both.database(script(name)), both.database()
+    theirs = both.theirs.run("pg_dump", first)
+    both.theirs.psql(second, both.ours.run("pg_dump", first))
+    assert statements(both.theirs.run("pg_dump", second)) == statements(theirs)
+    both.ours.psql(second, theirs)
+    assert statements(both.ours.run("pg_dump", second)) == statements(theirs)
+    assert views(both.ours, first) == views(both.ours, second) == views(both.theirs, second) == views(both.theirs,
+                                                                                                      first)
+
+
+def test_a_table_that_is_only_spread_is_dumped_with_its_rows(both: Both) -> None:
+    name = both.database()
+    both.ours.psql(name, """CREATE TABLE t (a int, b int, PRIMARY KEY (a, b)) PARTITION BY HASH (a);
+                            INSERT INTO t VALUES (1, 2), (3, 4)""")
+    both.theirs.psql(name, both.ours.run("pg_dump", name))
+    both.compare(name, "TABLE t\nINSERT INTO t VALUES (1, 2)")
+
+
+def test_an_archive_is_restored_over_what_is_there(both: Both, tmp_path: Path) -> None:
+    name = both.database(script("shop"))
+    before = both.ours.run("pg_dump", name)
+    both.ours.run("pg_dump", name, "--format=custom", f"--file={tmp_path}/archive")
+    both.ours.run("pg_restore", f"{tmp_path}/archive", "--clean", "--if-exists", "--single-transaction", "--dbname",
+                  name)
+    assert statements(both.ours.run("pg_dump", name)) == statements(before)
