@@ -70,11 +70,13 @@ def null_in_column(table: Table, position: int) -> NotNullViolation:
                             column=name)
 
 
-def check_of_some_row(table: Table, name: str) -> CheckViolation:
+def check_of_some_row(table: Table, name: str) -> CheckViolation | NotNullViolation:
     """For a row that is older than the constraint."""
-    if name.startswith("\x01"):                              # one of those that stand for rules of partitions
-        return CheckViolation(f'some row of relation "{table.name}" has no partition, or NULL where the partition '
-                              "takes none", table=table.name)
+    from phantomdb.core.catalog.partitions.shown import NOT_NULL, ROUTING
+    if name == ROUTING:
+        return CheckViolation(f'no partition of relation "{table.name}" found for some row', table=table.name)
+    if name.startswith(NOT_NULL):
+        return null_in_column(table, table.columns.index(table.column_by_id(int(name.removeprefix(NOT_NULL)))))
     return CheckViolation(f'check constraint "{name}" of relation "{table.name}" is violated by some row',
                           table=table.name, constraint=name)
 

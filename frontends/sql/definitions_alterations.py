@@ -18,6 +18,7 @@ from phantomdb.core.catalog.names import constraint_names
 from phantomdb.core.catalog.objects import Sequence, StoredExpression, Table, View
 from phantomdb.core.catalog.policies import with_conditions
 from phantomdb.core.catalog.spreading import set_spread
+from phantomdb.core.catalog.partitions.definition import require_free_column
 from phantomdb.core.catalog.work import Change, ValidateCheck, ValidateForeignKey
 from phantomdb.core.query.errors import FeatureNotSupported, UndefinedObject, UndefinedTable, WrongObjectType
 from phantomdb.frontends.sql import definitions_expressions as x
@@ -170,6 +171,8 @@ def _drop(work: Work, table: int, command: Node) -> list[_Ranked]:
         if "missing_ok" in command and name not in known:
             work.notice(f'{kind} "{name}" of relation "{of.name}" does not exist, skipping')
             return Change(catalog)
+        if kind == "column":
+            require_free_column(catalog, table, name, "drop")
         drop = constraints.drop_constraint if kind == "constraint" else alteration.drop_column
         return drop(catalog, table, name, command["behavior"] == "DROP_CASCADE")
 

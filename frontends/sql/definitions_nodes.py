@@ -188,6 +188,8 @@ class Written:
 
 def with_renamed_column(stored: StoredExpression, old: str, new: str) -> StoredExpression:
     """An expression over one table, after one of its columns was renamed."""
+    if not stored.text:                                      # derived from the bounds of a partition
+        return stored
     statement = Statement(f"SELECT ({stored.text})")
     starts = [start for _, start, _ in statement.tokens]
     parts = []

@@ -11,6 +11,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.domains import with_domain_checks, without_domain_checks
 from phantomdb.core.catalog.objects import Check, Column, Index, IndexColumn, StoredExpression, Table
+from phantomdb.core.catalog.partitions.definition import require_free_column
 from phantomdb.core.catalog.triggers import uses_column
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.query.errors import DatatypeMismatch, DependentObjects, QueryError, UndefinedObject
@@ -34,6 +35,7 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node)
                               position=node["typeName"].get("location"))
     of, queries, type_ = catalog.table(table), work.queries, stored_type(node["typeName"], work.names)
     domain, column = domain_of(node["typeName"], work.names), column_of(of, name)
+    require_free_column(catalog, table, name, "alter")
     if trigger := next((trigger for trigger in of.triggers if uses_column(trigger, column.id)), None):
         raise DependentObjects(f"cannot alter type of a column used in a trigger definition: {trigger.name}; drop it "
                                "first, and create it again")
@@ -52,7 +54,7 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node)
         return column.id in columns_of(expression)
 
     def rebound_check(check: Check) -> Check:
-        if not names_it(check.condition) or check.domain is not None:
+        if not names_it(check.condition) or check.domain is not None or check.partition is not None:
             return check
         return replace(check, condition=x.condition(queries, Written.stored(check.condition), columns, x.CHECK))
 
@@ -62,6 +64,8 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node)
         return replace(part, expression=x.indexed(queries, Written.stored(part.expression), columns))
 
     def rebound_index(index: Index) -> Index:
+        if index.partition is not None:                      # core refuses if its expressions use the column
+            return index
         predicate = index.predicate
         if predicate is not None and names_it(predicate):
             predicate = x.condition(queries, Written.stored(predicate), columns, x.PREDICATE)

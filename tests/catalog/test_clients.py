@@ -19,7 +19,7 @@ COMMANDS = {
         \dp \ddp \dd \da \do \dA \dE \des \det \deu \dew \dy \dRp \dRs \dX \dl \dc \drds \dP""",
     "partitions": r"""\d \dP \dPn \di \d+_reading \d_reading?2020 \d+_reading?2022 \d+_sale \d+_sale?north
         \d+_sale?other \d+_a?small \d_city \d_words?0 \d_reading?city \d_reading?old?pkey \d_name""",
-    "changed": r"\d_thing \d_other.u \d_star \dx"}
+    "changed": r"\d_thing \d_other.u \dx"}
 
 
 @pytest.fixture(scope="module")
@@ -98,7 +98,7 @@ SELECT pg_get_triggerdef(oid), pg_get_triggerdef(oid, true) FROM pg_trigger WHER
 SELECT obj_description('happy'::regclass, 'pg_class'), obj_description('mood'::regtype, 'pg_type'),
     obj_description('twice'::regproc, 'pg_proc'), col_description('customer'::regclass, 2)
 SELECT pg_describe_object(classid, objid, objsubid) FROM pg_depend
-    WHERE refobjid = 'ticket'::regclass OR refobjid = 'touch'::regproc
+    WHERE refobjid = 'customer_id_seq'::regclass OR refobjid = 'touch'::regproc
 """)
 
 

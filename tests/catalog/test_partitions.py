@@ -145,7 +145,7 @@ def test_every_way_in_needs_a_partition(tmp_path: Path) -> None:
                                      ("sale_other", b"no\tsmall\t1\t1\n", "violates partition constraint")):
             with pytest.raises(CheckViolation, match=message):
                 db.sql(f"COPY {table} FROM ?", [io.BytesIO(line)])
-        answer = db.graphql('mutation { insertReading(objects: [{day: "2021-06-06"}]) { __typename } }')
+        answer = db.graphql('mutation { insertReading(rows: [{day: "2021-06-06"}]) { __typename } }')
         assert "no partition" in str(answer)
         assert db.sql("SELECT count(*) FROM reading_2022").scalar() == 2
 

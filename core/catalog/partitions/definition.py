@@ -207,6 +207,7 @@ def attach(catalog: Catalog, parent: int, number: int, bound: Bound) -> Change:
     source, root = catalog.table(number), tree.root_of(catalog, parent)
     if source.is_flexible or source.materialized is not None or source.id == root.id:
         raise WrongObjectType(f'"{source.name}" cannot be a partition of "{catalog.relation(parent).name}"')
+    _renumbered(source, root)
     if keys := catalog.referencing(number):
         raise FeatureNotSupported(f'foreign key "{keys[0][1].name}" would reference a partition; reference the '
                                   "partitioned table", table=source.name)
@@ -346,6 +347,18 @@ def require_key(table: Table, partitioning: Partitioning) -> None:
             raise InvalidObjectDefinition("cannot use generated column in partition key")
 
 
+def require_free_column(catalog: Catalog, table: int, name: str, word: str) -> None:
+    """InvalidDefinition: the column belongs to a partition key, so it keeps its type and stays. `word`: what was
+    tried."""
+    column = catalog.table(table).column(name)
+    for number in (table, *tree.descendants(catalog, table)):
+        partitioning = tree.partitioning_of(catalog, number)
+        if column and partitioning and any(column.id in columns_of(part) for part in partitioning.key):
+            raise InvalidDefinition(
+                f'cannot {word} column "{name}" because it is part of the partition key of relation '
+                                    f'"{catalog.relation(number).name}"', column=name)
+
+
 def declarations_of(root: Table) -> object:
     """What the partitions of a table follow."""
     own = shown.without_own(root, {item.partition for item in (*root.indexes, *root.checks, *root.foreign_keys,
@@ -356,7 +369,8 @@ def declarations_of(root: Table) -> object:
 def require_same_types(old: Table, new: Table) -> None:
     """FeatureNotSupported: a column has another type now, and an expression of a partition uses it."""
     types = {column.id: column.type for column in new.columns}
-    own = tuple([item for item in (*old.indexes, *old.checks) if item.partition not in (None, old.id)])
+    own = tuple([item for item in (*old.indexes, *old.checks) if item.partition not in (None, old.id)
+                 and shown.NOT_NULL not in item.name])
     for column in (part for part in parts(own) if isinstance(part, plan.Column)):
         if str(types.get(column.id, column.type)) != str(column.type) and column.type.enumeration is None:
             raise FeatureNotSupported(f'cannot alter type of column "{column.name}": an index or check of a partition '

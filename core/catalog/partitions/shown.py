@@ -37,7 +37,7 @@ def _limited(own: StoredExpression | None, condition: plan.Expression, otherwise
     if own is None:
         return StoredExpression("", condition)
     return replace(own.changed(lambda bound: plan.Case(BOOL, ((condition, bound),), otherwise)),
-                   text=own.text or "WHEN")
+                   text=own.text or "true")
 
 
 def _unlimited(stored: StoredExpression | None) -> StoredExpression | None:
@@ -126,7 +126,7 @@ def with_own(root: Table, own: Table, condition: plan.Expression) -> Table:
     """The root with the declarations of the partition `own`, for whose rows `condition` is true."""
     root, number = without_own(root, (own.id,)), own.id
     checks = [*own.own_checks, *(
-        Check(f"{NOT_NULL}{column.id}", StoredExpression("NOT NULL", plan.Call(BOOL, "is not null", (
+        Check(f"{NOT_NULL}{column.id}", StoredExpression("true", plan.Call(BOOL, "is not null", (
             plan.Column(column.type, column.id, column.name),))))
         for column in own.columns if not column.is_nullable and root.column_by_id(column.id).is_nullable)]
     of_old = transform(condition,

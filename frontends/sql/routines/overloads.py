@@ -43,7 +43,7 @@ class _Candidate(NamedTuple):
 def functions_named(names: Names, path: Sequence[str]) -> list[Function]:
     """All functions of that name, in the order of the schemas that are searched. UndefinedSchema."""
     *schema, name = path
-    if schema == ["pg_catalog"]:
+    if schema in (["pg_catalog"], ["information_schema"]):
         return []
     schemas = dict.fromkeys(names.path(".".join(schema)))
     return [item for number in schemas for item in names.catalog.functions(number, name)]
