@@ -408,8 +408,11 @@ class Raft(RaftState):
         self.commit(min(self._leader_committed, self._shared))
 
     def _answer_heartbeat(self, message: Heartbeat) -> None:
+        is_shared = message.match > self.committed and self.term_index.has(message.match, message.match_term)
+        if is_shared:                                        # after a restart no entry may come to show it
+            self._shared = max(self._shared, message.match)
         self._learn_commit(message.committed)
-        went_back = message.match > self.committed and not self.term_index.has(message.match, message.match_term)
+        went_back = message.match > self.committed and not is_shared
         if went_back:
             # It may have acknowledged all that the leader has, and it may have voted in this term.
             self.vote_floor = max(self.vote_floor, (self.term, message.last))

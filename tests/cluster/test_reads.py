@@ -128,3 +128,12 @@ def test_a_follower_without_a_leader_says_so() -> None:
     group[2].read(7, group.now)
     group.turn(2)
     assert group.reads == [(2, 7, None)]
+
+
+def test_a_follower_that_restarts_learns_what_is_committed_without_a_new_entry() -> None:
+    group = led_by_1()
+    index = group.commit(1, b"a")
+    group.beat()
+    assert group.restart(2).committed < index
+    group.beat()
+    assert group[2].committed == index
