@@ -81,11 +81,15 @@ class Tasks:
         self._ready: deque[_Task[Any]] = deque()
         self._timers: list[tuple[float, int, Future[None]]] = []
         self._numbers = count()
+        self._is_closed = False
 
     def start(self, work: Work[T]) -> Future[T]:
         task: _Task[T] = _Task()
         task.work, task.ready = work, self._ready
-        self._ready.append(task)
+        if self._is_closed:
+            work.close()
+        else:
+            self._ready.append(task)
         return task
 
     def sleep(self, seconds: float) -> Future[None]:
@@ -121,7 +125,8 @@ class Tasks:
                 task.fail(error)
 
     def close(self) -> None:
-        """Drop all work."""
+        """Drop all work, and what comes later."""
+        self._is_closed = True
         while self._ready:
             self._ready.popleft().work.close()
         self._timers.clear()

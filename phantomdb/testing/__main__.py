@@ -6,6 +6,7 @@ import sys
 
 from phantomdb.testing.invariants import Violation
 from phantomdb.testing.simulation import Simulation
+from phantomdb.testing.transactions.simulation import TransactionSimulation
 
 
 def main() -> int:
@@ -16,16 +17,19 @@ def main() -> int:
     parser.add_argument("--first", type=int, default=0, help="the first of many seeds")
     parser.add_argument("--count", type=int, default=100, help="how many seeds to run")
     parser.add_argument("--seconds", type=float, default=5.0, help="simulated seconds of faults in each run")
+    parser.add_argument("--transactions", action="store_true",
+                        help="simulate several groups on real stores, and transactions across them")
     options = parser.parse_args()
+    kind = TransactionSimulation if options.transactions else Simulation
     if options.seed is not None:
-        simulation = Simulation(options.seed)
+        simulation = kind(options.seed)
         simulation.world.trace = print
         print(simulation.run(options.seconds))
         return 0
     failed = 0
     for seed in range(options.first, options.first + options.count):
         try:
-            Simulation(seed).run(options.seconds)
+            kind(seed).run(options.seconds)
         except Violation as violation:
             failed += 1
             print(violation)

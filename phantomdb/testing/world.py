@@ -66,13 +66,14 @@ class Network:
         self.keeps_order = True
         self.sent = self.lost = 0
 
-    def send(self, source: Hashable, target: Hashable, message: bytes) -> None:
+    def send(self, source: Hashable, target: Hashable, message: bytes, *, may_repeat: bool = True) -> bool:
+        """Return whether it is on its way, which no real sender would know."""
         random, link = self.world.random, (source, target)
         self.sent += 1
         if link in self.cut or random.random() < self.loss:
             self.lost += 1
-            return
-        for _ in range(2 if random.random() < self.repetition else 1):
+            return False
+        for _ in range(2 if may_repeat and random.random() < self.repetition else 1):
             delay = self.delay_s * (0.5 + random.random())
             if random.random() < 0.02:
                 delay *= 1 + 30 * random.random()
@@ -82,6 +83,7 @@ class Network:
                 self._busy_until[link] = arrival
                 delay = arrival - self.world.now
             self.world.after(delay, self._deliver, target, message)
+        return True
 
     def _deliver(self, target: Hashable, message: bytes) -> None:
         receiver = self.receivers.get(target)

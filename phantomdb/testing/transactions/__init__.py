@@ -1,0 +1,1 @@
+"""Transactions across groups under simulated faults: the real protocol, consensus and engine, on disks in memory."""

@@ -1,0 +1,130 @@
+"""What the transactions of a simulation were told, and the promises that this is checked against.
+
+Each transaction writes its own number. So the committed logs say which are committed, and at which timestamps.
+"""
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from math import inf
+from struct import Struct
+from typing import Literal, NamedTuple
+
+from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.store_log import StoreLog
+from phantomdb.core._ext.spread.batches import decode
+from phantomdb.core.errors import PhantomError
+from phantomdb.testing.invariants import Violation
+
+KEYSPACES = b"kt"                    # of keys in the root, and in groups
+Outcome = Literal["committed", "aborted", "unknown"]
+_ENTRY = Struct("<QQ")
+
+
+class Key(NamedTuple):
+    group: int
+    number: int
+
+    @property
+    def stored(self) -> bytes:
+        return b"k%c" % self.number if self.group == ROOT else b"t\0\0\0\1%c%c" % (self.group, self.number)
+
+
+@dataclass(eq=False)
+class Transaction:
+    number: int
+    began: float
+    is_past: bool = False                                    # it reads AS OF an earlier moment
+    snapshot: int = 0                                        # of its last statement
+    first_snapshot: int = 0
+    reads: list[tuple[Key, int, int | None]] = field(default_factory=list)   # (.., snapshot, the writer that it saw)
+    guarded: list[tuple[Key, int]] = field(default_factory=list)     # nobody else may write it from then to the commit
+    writes: set[Key] = field(default_factory=set)
+    outcome: Outcome = "unknown"
+    error: PhantomError | None = None
+    told_ts: int = 0
+    ended: float = inf
+
+
+def versions_in(log: StoreLog, until: int) -> Iterator[tuple[bytes, int, int]]:
+    """(key, timestamp, writer) of the transactions' keys, in the order of the log."""
+    after = log.start
+    while (found := log.read(after, until, 1 << 20)) is not None and found[1] > after:
+        (data, after), at = found, 0
+        while at < len(data):
+            ts, size = index, _ = _ENTRY.unpack_from(data, at)
+            at += _ENTRY.size + size
+            for key, value, late in decode(data[at - size:at]):
+                if late is not None:                         # late versions begin, or end
+                    ts = int.from_bytes(late[:8], "big") or index
+                elif key[0] in KEYSPACES and value is not None:
+                    yield key, ts, int(value)
+
+
+class History:
+    def __init__(self, transactions: list[Transaction], versions: list[tuple[bytes, int, int]]) -> None:
+        self._transactions = transactions
+        self._versions: dict[bytes, list[tuple[int, int]]] = defaultdict(list)
+        self._written: dict[int, list[tuple[bytes, int]]] = defaultdict(list)
+        for key, ts, writer in versions:
+            self._versions[key].append((ts, writer))
+            self._written[writer].append((key, ts))
+        self.committed = {writer: its[0][1] for writer, its in self._written.items()}
+
+    def value(self, key: Key, ts: float = inf) -> int | None:
+        versions = self._versions[key.stored]
+        at = bisect_right(versions, (ts, inf))
+        return versions[at - 1][1] if at else None
+
+    def check(self) -> None:
+        self._check_order()
+        for transaction in self._transactions:
+            self._check_outcome(transaction)
+        for transaction in self._transactions:
+            self._check_reads(transaction)
+            self._check_guards(transaction)
+        self._check_real_time()
+
+    def _check_order(self) -> None:
+        if len({*self.committed.values()}) < len(self.committed):
+            raise Violation("timestamps: two transactions have the same")
+        for key, versions in self._versions.items():
+            if versions != sorted(versions):
+                raise Violation(f"timestamps: the versions of {key!r} are out of order")
+
+    def _check_outcome(self, one: Transaction) -> None:
+        ts = self.committed.get(one.number)
+        if ts is not None and sorted(self._written[one.number]) != sorted((key.stored, ts) for key in one.writes):
+            raise Violation(f"atomic: {one} has left {self._written[one.number]}")
+        if (one.outcome == "aborted" and ts) or (one.outcome == "committed" and one.writes and one.told_ts != ts):
+            raise Violation(f"outcome: {one} is committed at {ts}")
+
+    def _check_reads(self, one: Transaction) -> None:
+        for key, snapshot, seen in one.reads:
+            if seen != self.value(key, snapshot):
+                raise Violation(f"reads: transaction {one.number} saw {seen} in {key} at {snapshot}, where "
+                                f"{self.value(key, snapshot)} is")
+
+    def _check_guards(self, one: Transaction) -> None:
+        ts = self.committed.get(one.number)
+        if ts is not None and ts <= one.snapshot:
+            raise Violation(f"timestamps: {one} is committed before its snapshot")
+        for key, since in one.guarded if ts is not None else ():
+            if ts is not None and self.value(key, since) != self.value(key, ts - 1):
+                raise Violation(f"isolation: {self.value(key, ts - 1)} has changed {key} under {one}")
+
+    def _check_real_time(self) -> None:
+        """What was acknowledged, or read, before a transaction began is in its snapshot."""
+        ends = sorted((one.ended, one.told_ts or self._newest_seen(one), one.number) for one in self._transactions
+                      if one.outcome == "committed")
+        newest, at = (0, 0), 0
+        for one in sorted(self._transactions, key=lambda one: one.began):
+            while at < len(ends) and ends[at][0] < one.began:
+                newest, at = max(newest, ends[at][1:]), at + 1
+            if 0 < one.first_snapshot < newest[0] and not one.is_past:
+                raise Violation(f"real time: {one.number} began after {newest[1]} had ended, and is ordered before it")
+
+    def _newest_seen(self, one: Transaction) -> int:
+        return max((self.committed[seen] for _, _, seen in one.reads if seen is not None), default=0)

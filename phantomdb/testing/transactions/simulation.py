@@ -1,0 +1,272 @@
+"""Transactions across groups under all faults at once: one seed is one run.
+
+    python -m phantomdb.testing --transactions --seed 42
+
+For some seconds everything fails while clients work at all isolation levels. Then the faults end, commits have to go
+on, and nothing may stay prepared or claimed. history.py checks what the clients were told.
+"""
+from __future__ import annotations
+
+import logging
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import closing, contextmanager, suppress
+from typing import NamedTuple
+
+from phantomdb.cluster.leader import ChangeRefused
+from phantomdb.cluster.raft_state import Impossible, Settings
+from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.transactions.requests import logger, report
+from phantomdb.cluster.transactions.tasks import Work
+from phantomdb.core._ext.spread.batches import decode
+from phantomdb.core._ext.spread.leading import LeadingEngine
+from phantomdb.core._ext.spread.state import ROOM
+from phantomdb.core.errors import (
+    CommitUnknown,
+    GroupUnavailable,
+    NotLeader,
+    PhantomError,
+    RetryableConflict,
+    SnapshotTooOld,
+)
+from phantomdb.core.storage.transactions import Isolation
+from phantomdb.testing.faults import ProcessFaults
+from phantomdb.testing.invariants import Violation
+from phantomdb.testing.transactions.cluster import Cluster
+from phantomdb.testing.transactions.history import History, Key, Transaction, versions_in
+from phantomdb.testing.transactions.node import SimulatedNode
+from phantomdb.testing.transactions.sessions import KEYS, Session, batch_of
+from phantomdb.testing.world import World
+
+PLACES: tuple[dict[int, tuple[int, ...]], ...] = (
+    {0: (1, 2, 3), 16: (1, 2, 3)}, {0: (1, 2, 3), 16: (3, 4, 5)}, {0: (1, 2, 3), 8: (2, 3, 4), 16: (1, 3, 4)})
+PATIENCE_S = 90                      # simulated time in which the cluster must recover once the faults end
+EXPECTED = RetryableConflict, GroupUnavailable, NotLeader, CommitUnknown, SnapshotTooOld
+
+
+class Report(NamedTuple):
+    seed: int
+    fingerprint: str
+    seconds: float                   # simulated
+    events: int
+    outcomes: dict[str, int]         # of transactions
+
+
+class Scene(Cluster):
+    """A cluster with a history that can be checked; tests script what happens in it."""
+
+    def __init__(self, world: World, places: Mapping[int, tuple[int, ...]], settings: Settings) -> None:
+        super().__init__(world, places, settings)
+        self.transactions: list[Transaction] = []
+        self.keys = [Key(group, number) for group in self.places for number in range(KEYS)]
+
+    def begin(self, node: SimulatedNode, steps: Callable[[Session], Work[object]],
+              isolation: Isolation = "serializable") -> Transaction:
+        """Begin a transaction, which `steps` takes up to its commit."""
+        record = Transaction(len(self.transactions) + 1, self.world.now)
+        self.transactions.append(record)
+
+        async def run() -> None:
+            session = Session(node, record, isolation)
+            node.sessions += 1
+            try:
+                await steps(session)
+            except PhantomError as error:
+                record.error = error
+                await session.end(error)
+            node.sessions -= 1
+            self.world.tell(f"transaction {record.number} at node {node.number}: {record.outcome}")
+
+        def start() -> None:
+            node.agent.tasks.start(run()).then(report)
+            node.turn()
+
+        node.plan(0, start)
+        return record
+
+    def run_until(self, is_done: Callable[[], object], seconds: float = PATIENCE_S, step_s: float = 0.01) -> bool:
+        deadline = self.world.now + seconds
+        while not is_done():
+            if self.world.now >= deadline:
+                return False
+            self.world.run(self.world.now + step_s)
+        return True
+
+    def is_at_rest(self) -> bool:
+        """Whether all groups have leaders that hold nothing, and all replicas have all entries."""
+        for group, nodes in self.places.items():
+            leader = self.leader_of(group)
+            leadership = leader and leader.agent.leaderships.by_group.get(group)
+            if not leadership or not leadership.ready.is_done or leadership.is_over:
+                return False
+            participant, last = leadership.ready.value, leadership.replica.raft.log.last
+            if participant.prepared or participant.holders() or any(
+                    self.machines[node].replicas[group].visible != last for node in nodes):
+                return False
+        return True
+
+    def check(self) -> History:
+        """After all faults have ended."""
+        if not self.run_until(self.is_at_rest, step_s=0.1):
+            raise Violation(f"liveness: after {PATIENCE_S} s without faults something is still prepared or claimed")
+        for transaction in self.transactions:
+            if not isinstance(transaction.error, (*EXPECTED, type(None))):
+                raise Violation(f"errors: transaction {transaction.number} got {transaction.error!r}")
+        replicas = {group: [self.machines[node].replicas[group] for node in nodes]
+                    for group, nodes in self.places.items()}
+        history = History(self.transactions, [
+            version for first, *_ in replicas.values() for version in versions_in(first.log, first.visible)])
+        history.check()
+        for key in self.keys:
+            for replica in replicas[key.group]:
+                rows = decode(LeadingEngine(replica.store.engine, key.group, leads=False).get(batch_of([key]), 0, True))
+                if (int(rows[0][1] or 0) if rows else None) != history.value(key):
+                    raise Violation(f"replicas: {key} is {rows} at node {replica.raft.replica}, and "
+                                    f"{history.value(key)} in the log")
+        return history
+
+
+@contextmanager
+def failing_on_errors() -> Iterator[None]:
+    """A node only logs the errors of its tasks; here they are violations."""
+    records: list[logging.LogRecord] = []
+
+    def note(record: logging.LogRecord) -> bool:
+        records.append(record)
+        return False
+
+    logger.addFilter(note)
+    try:
+        yield
+    finally:
+        logger.removeFilter(note)
+        for record in records:
+            if record.exc_info:
+                raise Violation(f"errors: {record.exc_info[1]!r}") from record.exc_info[1]
+
+
+class _Faults(ProcessFaults[SimulatedNode]):
+    group: Cluster
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster, [self.compact, self.transfer, self.transfer, self.set_clock])
+
+    def compact(self) -> None:
+        node = self._some_machine()
+        for replica in node.replicas.values() if node.is_up else ():
+            if self.world.random.random() < 0.5:
+                replica.store.flush()
+            else:
+                replica.store.compact()
+
+    def transfer(self) -> None:
+        group = self.world.random.choice(list(self.group.places))
+        if node := self.group.leader_of(group):
+            with suppress(ChangeRefused):
+                node.replicas[group].raft.transfer(self.world.random.choice(node.nodes(group)), node.now())
+
+    def set_clock(self) -> None:
+        self._some_machine().clock_error_s = self.world.random.choice([-100, -0.3, 0, 0.3, 100])
+
+
+class TransactionSimulation(Scene):
+    def __init__(self, seed: int) -> None:
+        world = World(seed)
+        random = world.random
+        election_s = random.choice([0.2, 0.6])
+        super().__init__(world, random.choice(PLACES), Settings(
+            heartbeat_s=election_s / 4, election_min_s=election_s, election_max_s=2 * election_s,
+            retry_s=election_s / 2, lease_reads=random.random() < 0.8, held_up_s=election_s * random.choice([2, 5])))
+        self.seed = seed
+        self.sync_s, self.slow_share = random.choice([0.001, 0.01, 0.03]), random.choice([0, 0.02, 0.2])
+        self.notices_pauses = random.random() < 0.5
+        self.network.keeps_order, self.network.delay_s = random.random() < 0.7, random.choice([0.0005, 0.005, 0.02])
+        for node in self.running:
+            node.sync_s, node.clock_rate = self.sync_s, random.uniform(0.88, 1.15)
+            node.clock_error_s = random.choice([-100, -0.3, 0, 0, 0, 0.3])
+        self._pause_s = random.choice([0.02, 0.05])          # between the beginnings of two transactions
+        self._is_busy = True
+        self.faults = _Faults(self)
+        if self.faults.compact not in self.faults.kinds:     # it drops large values, and the log with them
+            self.padding = 100
+
+    def run(self, seconds: float = 5.0) -> Report:
+        try:
+            with closing(self), failing_on_errors():
+                self.start()
+                self.run_until(self.is_at_rest)
+                self._next()
+                self.faults.begin()
+                self.world.run(self.world.now + seconds)
+                self.faults.end()
+                self._recover()
+                self.check()
+        except (AssertionError, Impossible) as error:
+            raise Violation(f"seed {self.seed}, at {self.world.now:.4f} s: {error}") from error
+        return Report(self.seed, self.world.fingerprint, self.world.now, self.world.events,
+                      dict(Counter(one.outcome for one in self.transactions)))
+
+    def _recover(self) -> None:
+        """Each group must take a commit again."""
+        self._is_busy = False
+
+        async def write_everywhere(session: Session) -> None:
+            await session.begin()
+            await session.commit(key for key in self.keys if key.number == 0)
+
+        deadline = self.world.now + PATIENCE_S
+        while self.world.now < deadline:
+            record = self.begin(self.world.random.choice(self.running), write_everywhere)
+            self.run_until(lambda record=record: record.ended <= self.world.now, step_s=0.2)     # type: ignore[misc]
+            if record.outcome == "committed":
+                break
+        else:
+            raise Violation(f"liveness: no commit in {PATIENCE_S} s without faults")
+        if not self.run_until(lambda: not any(node.sessions for node in self.running), step_s=0.2):
+            raise Violation(f"liveness: after {PATIENCE_S} s without faults a transaction still waits")
+
+    # ---- clients ---------------------------------------------------------------------------------
+
+    def _next(self) -> None:
+        if not self._is_busy:
+            return
+        random = self.world.random
+        self.world.after(random.expovariate(1 / self._pause_s), self._next)
+        node = (self.leader_of(ROOT) if random.random() < 0.3 else None) or random.choice(self.running)
+        if node.is_up and node.sessions < 4:
+            kinds: list[tuple[Callable[[Session], Work[None]], Isolation]] = [
+                (self._change, "serializable"), (self._change, "serializable"), (self._change, "snapshot"),
+                (self._look, "serializable"), (self._look, "snapshot"), (self._statements, "read committed")]
+            self.begin(node, *random.choice(kinds))
+
+    def _some(self, most: int) -> list[Key]:
+        random = self.world.random
+        return random.sample(self.keys, random.randint(1, most))
+
+    async def _think(self, session: Session) -> None:
+        if self.world.random.random() < 0.1:
+            await session.node.agent.tasks.sleep(self.world.random.choice([0.01, 0.3, 1.5]))
+
+    async def _change(self, session: Session) -> None:
+        random, writes = self.world.random, self._some(3)
+        await session.begin()
+        await session.read(random.choice([writes, self._some(2), []]))
+        await self._think(session)
+        await session.commit(writes, in_pieces=random.random() < 0.1)
+
+    async def _look(self, session: Session) -> None:
+        random = self.world.random
+        await session.begin(random.choice([0] * 5 + [2, 2 * ROOM, 4000 * ROOM]))
+        for _ in range(2):
+            await (session.scan(random.choice(session.node.groups())) if random.random() < 0.3
+                   else session.read(self._some(len(self.keys))))
+            await self._think(session)
+        await session.commit()
+
+    async def _statements(self, session: Session) -> None:
+        for _ in range(self.world.random.randint(1, 3)):
+            await session.begin()
+            await session.read(self._some(1))
+            await session.settle(self._some(1))
+            await self._think(session)
+        await session.commit()

@@ -1,0 +1,26 @@
+"""Transactions across groups under all faults at once: many seeds, each a run of its own."""
+from __future__ import annotations
+
+from collections import Counter
+
+import pytest
+
+from phantomdb.testing.transactions.simulation import TransactionSimulation
+
+
+def test_seeds() -> None:
+    outcomes: Counter[str] = Counter()
+    for seed in range(12):
+        outcomes.update(TransactionSimulation(seed).run().outcomes)
+    assert min(outcomes[outcome] for outcome in ("committed", "aborted", "unknown")) > 20
+
+
+def test_one_seed_is_one_run() -> None:
+    assert TransactionSimulation(2).run(2.0) == TransactionSimulation(2).run(2.0)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("first", range(1000, 2000, 100))
+def test_many_seeds(first: int) -> None:
+    for seed in range(first, first + 100):
+        TransactionSimulation(seed).run(15.0)
