@@ -4,6 +4,7 @@ from __future__ import annotations
 import itertools
 import os
 from collections.abc import Callable
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
@@ -28,7 +29,7 @@ class Backend:
 
     def __init__(self, session: SessionState, cancel: Callable[[], None], end: Callable[[PhantomError], None],
                  wake: Callable[[], None]) -> None:
-        self.number, self.user = next(_numbers) % _LARGEST + 1, session.session_user
+        self.number, self.session, self.started = next(_numbers) % _LARGEST + 1, session, datetime.now(UTC)
         self.cancel, self.end, self.wake = cancel, end, wake
         self.listener: Listener | None = None                # from the first LISTEN on
         self._all = session.engine.shared(Backends)
@@ -74,13 +75,33 @@ def notify(session: SessionState, rows: RowTransaction, channel: str, payload: s
                    os.getpid() if session.backend is None else session.backend.number)
 
 
+def _may_reach(session: SessionState, backend: Backend) -> bool:
+    return session.role is Role.ADMIN or backend.session.login == (session.user, session.role)
+
+
+def activity(session: SessionState) -> list[dict[str, object]]:
+    """The rows of pg_stat_activity. What another user's session does is for admins to see."""
+    rows = []
+    for backend in filter(None, [reference() for reference in session.engine.shared(Backends).valuerefs()]):
+        other = backend.session
+        row: dict[str, object] = {"pid": backend.number, "datname": other.name, "usename": other.login[0],
+                                  "application_name": other.settings.get("application_name", "")}
+        if _may_reach(session, backend):
+            is_active = other.within is not None
+            row |= {"backend_start": backend.started, "query": other.configuration.text if is_active else "",
+                    "state": "active" if is_active else "idle in transaction (aborted)" if other.is_failed else
+                    "idle in transaction" if other.in_transaction else "idle"}
+        rows.append(row)
+    return rows
+
+
 def signal(session: SessionState, number: int, *, ends: bool) -> bool:
     """Cancels the statement of a backend of this node, or ends it. InsufficientPrivilege: it is another user's."""
     backend = session.engine.shared(Backends).get(number)
     if backend is None:
         session.notices.append(warning(f"PID {number} is not a backend of this server"))
         return False
-    if backend.user != session.session_user or session.user != session.session_user:
+    if not _may_reach(session, backend):
         session.require(Role.ADMIN, "end the statements of others")
     if backend is session.backend:
         raise SessionTerminated if ends else StatementCancelled

@@ -89,7 +89,7 @@ class Configuration(Protocol):
         """Changes a setting and returns its new value. UndefinedObject, InvalidParameterValue, FeatureNotSupported."""
 
     def listed(self, table: str) -> Iterable[Mapping[str, object]]:
-        """The rows of pg_cursors or pg_prepared_statements."""
+        """The rows of pg_cursors, pg_prepared_statements or pg_stat_activity."""
 
     def resolved(self, owner: CatalogObject, expression: str | None = None) -> str:
         """The text of a view's query, or an expression of `owner`, with names that the present search path finds."""

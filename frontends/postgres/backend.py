@@ -86,6 +86,7 @@ class Backend:
         request = self.quick.request(data)
         if request is None:
             return False
+        self._sql.forget_text()
         try:
             if not self._host.run("query", partial(self.quick.run_waiting, request)):
                 return False

@@ -34,12 +34,14 @@ _WRAPPERS = ("ExplainStmt", "DeclareCursorStmt", "CreateTableAsStmt")        # t
 
 @dataclass(frozen=True, slots=True)
 class Description:
-    """`parameters`: the types of $1, $2, ... `columns` None: it gives no rows. `bound`: its plan, if it has one."""
+    """`parameters`: the types of $1, $2, ... `columns` None: it gives no rows. `bound`: its plan in that `scope` of
+    the session, if it has one."""
 
     statement: Statement
     parameters: tuple[Type, ...]
     columns: Columns | None
     bound: BoundStatement | None = None
+    scope: object = None
 
 
 def parameters_of(sql: BaseSqlSession, statement: Statement, declared: Sequence[Type | None]) -> tuple[Type, ...]:
@@ -129,7 +131,7 @@ def describe(sql: BaseSqlSession, statement: Statement, parameters: tuple[Type, 
         raise statement.placed(error) from None
     except RecursionError:
         raise StatementTooComplex from None
-    return Description(statement, parameters, _columns(bound.statement), bound)
+    return Description(statement, parameters, _columns(bound.statement), bound, sql.session.scope)
 
 
 def origins(description: Description) -> list[tuple[int, int]] | None:

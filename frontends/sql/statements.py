@@ -164,6 +164,10 @@ class Statements:
 
     # ---------------------------------------------------------------- running
 
+    def forget_text(self) -> None:
+        """Called before a shortcut runs, which does not note its text for pg_stat_activity."""
+        self._sql.configuration.text = ""
+
     def run_text(self, text: str, statement: Statement) -> Result:
         """Runs a text without parameters that has just this statement."""
         if "?" in text or ":" in text:
@@ -187,8 +191,9 @@ class Statements:
         self._sql.configuration.text = statement.text
 
         def work() -> Result:
-            if bound is not None and bound.fast is not None and session.only_executor is None:
-                result = bound.fast.run(session, [values[key] for key in bound.keys])    # type: ignore[call-overload]
+            if bound is not None and bound.fast is not None and session.only_executor is None and (
+                    description.scope == session.scope):
+                result = bound.fast.run(session, [values[int(key)] for key in bound.keys])
                 if result is not None:
                     return result
             return self._sql.run(statement, descriptions.typed(description, values))

@@ -8,8 +8,8 @@ from typing import Any
 
 import psycopg
 import pytest
-from servers import Nearby, are_equal, eventually
-from waiting import PATIENCE_S, until
+from servers import Nearby, are_equal, eventually, spread
+from waiting import PATIENCE_S
 
 import phantomdb
 from phantomdb.protocol.questions import ask, nodes_at
@@ -31,10 +31,13 @@ def connect(node: Nearby) -> closing[psycopg.Connection[Any]]:
     return closing(psycopg.connect(f"postgresql://any@{node.address}/main", autocommit=True))
 
 
-def test_each_node_sees_what_the_others_have_committed(nodes: list[Nearby]) -> None:
+@pytest.mark.parametrize("is_spread", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_each_node_sees_what_the_others_have_committed(nodes: list[Nearby], is_spread: bool) -> None:
+    if is_spread:
+        spread(nodes[0])
     with ExitStack() as stack:
         clients = [stack.enter_context(connect(node)) for node in nodes]
-        clients[2].execute("CREATE TABLE t (id integer PRIMARY KEY, n integer)")
+        clients[2].execute("CREATE TABLE t (id integer PRIMARY KEY, n integer) PARTITION BY HASH (id)")
         with clients[1].cursor().copy("COPY t FROM STDIN") as copy:
             copy.write_row((1, 0))
         for client in clients:
@@ -49,24 +52,24 @@ def test_each_node_sees_what_the_others_have_committed(nodes: list[Nearby]) -> N
             assert [one.payload for one in client.notifies(timeout=PATIENCE_S, stop_after=9)] == list("012345678")
 
 
-def test_a_new_leader_ends_sessions_and_no_listener_of_a_program(nodes: list[Nearby]) -> None:
-    with connect(nodes[0]) as leaders, connect(nodes[2]) as followers, phantomdb.connect(
-            "phantomdb://" + ",".join(node.address for node in nodes)) as db, db.listen("a") as listener:
-        leaders.execute("CREATE TABLE t (id integer PRIMARY KEY); NOTIFY a, 'before'")
-        for number, client in enumerate((leaders, followers)):
-            client.execute(f"BEGIN; INSERT INTO t VALUES ({number}); NOTIFY a, 'lost'")
+def test_a_new_leader_ends_only_sessions_that_hold_something(nodes: list[Nearby]) -> None:
+    with ExitStack() as stack:
+        holding, idle = ([stack.enter_context(connect(node)) for node in nodes] for _ in range(2))
+        db = stack.enter_context(phantomdb.connect("phantomdb://" + ",".join(node.address for node in nodes)))
+        listener = stack.enter_context(db.listen("a"))
+        idle[0].execute("CREATE TABLE t (id integer PRIMARY KEY); NOTIFY a, 'before'")
+        for client in idle:
+            client.execute("LISTEN b")
+        holding[1].execute("SELECT pg_advisory_lock(1)")
+        for number in (0, 2):
+            holding[number].execute(f"BEGIN; INSERT INTO t VALUES ({number}); NOTIFY a, 'lost'")
         assert ask(nodes_at(nodes[0].address), "transfer", 2) == 2
-        for client in (leaders, followers):
+        eventually(lambda: all(node.home.member and node.home.member.node.raft.leader == 2 for node in nodes))
+        for client in holding:
             with pytest.raises(psycopg.OperationalError):
                 client.execute("COMMIT")
-
-        def notifies() -> bool:
-            try:
-                with connect(nodes[0]) as again:
-                    assert again.execute("TABLE t").fetchall() == []
-                    return bool(again.execute("NOTIFY a, 'after'"))
-            except psycopg.errors.CannotConnectNow:          # it has not heard of the new leader yet
-                return False
-
-        until(notifies)
+        idle[2].execute("NOTIFY a, 'after'; NOTIFY b, 'still'")
+        for client in idle:
+            assert client.execute("TABLE t").fetchall() == []
+            assert [one.payload for one in client.notifies(timeout=PATIENCE_S, stop_after=1)] == ["still"]
         assert [listener.next(PATIENCE_S).payload for _ in range(2)] == ["before", "after"]

@@ -178,7 +178,12 @@ def test_a_user_ends_only_sessions_of_its_own(db: phantomdb.Database, tmp_path: 
         text, number = "SELECT pg_terminate_backend(%s)", [writer.info.backend_pid]
         with pytest.raises(psycopg.errors.InsufficientPrivilege):
             reader.execute(text, number)
-        writer.execute("SELECT pg_advisory_lock(1)")
+        writer.execute("BEGIN; SELECT pg_advisory_lock(1)")
+        states = "SELECT usename, state, query <> '' FROM pg_stat_activity ORDER BY 1"
+        assert reader.execute(states).fetchall() == [("admin", None, None), ("reader", "active", True),
+                                                     ("writer", None, None)]
+        assert admin.execute(states).fetchall()[1:] == [("reader", "idle", False),
+                                                        ("writer", "idle in transaction", False)]
         assert admin.execute(text, number).fetchall() == [(True,)]
         until(lambda: db.sql("SELECT pg_try_advisory_xact_lock(1)").scalar())
         with pytest.raises(psycopg.errors.AdminShutdown):

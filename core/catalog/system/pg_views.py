@@ -77,6 +77,11 @@ table("pg_catalog.pg_cursors", """name text, statement text, is_holdable bool, i
 table("pg_catalog.pg_prepared_statements", """name text, statement text, prepare_time timestamptz, parameter_types
     regtype[], from_sql bool, generic_plans bigint, custom_plans bigint""")(
         partial(_of_session, "pg_prepared_statements"))
+table("pg_catalog.pg_stat_activity", """datid oid, datname name, pid int, leader_pid int, usesysid oid, usename name,
+    application_name text, client_addr text, client_hostname text, client_port int, backend_start timestamptz,
+    xact_start timestamptz, query_start timestamptz, state_change timestamptz, wait_event_type text, wait_event text,
+    state text, backend_xid bigint, backend_xmin bigint, query_id bigint, query text, backend_type text=client backend
+    """)(partial(_of_session, "pg_stat_activity"))
 
 
 @table("pg_catalog.pg_settings", """name text, setting text, unit text, category text=Session, short_desc text=,

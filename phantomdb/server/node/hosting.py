@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 _KINDS = {"statement": Kind.STATEMENT, "transfer": Kind.TRANSFER, "control": Kind.CONTROL}
-_TERM_OVER = "the cluster's leader has changed, which ends all sessions; connect again"
+_TERM_OVER = "the cluster's leader has changed, and what this session held is lost; connect again"
 log = logging.getLogger("phantomdb.server")
 
 
@@ -34,7 +34,8 @@ class Line(Protocol):
 
 
 class NodeHost:
-    """Belongs to one connection, which has one session. That session ends with the term in which it began."""
+    """Belongs to one connection, which has one session. In a cluster that session ends with a term, unless it is idle
+    and has no transaction, lock, cursor or temporary table then."""
 
     def __init__(self, server: ServerState, client: Client, line: Line, *, is_encrypted: bool) -> None:
         self._server, self._client, self._line = server, client, line
@@ -43,6 +44,7 @@ class NodeHost:
         self.ending: PhantomError | None = None
         self._keys, self._replica = server.admission.keys, server.database.store.replica
         self._generation = -1                                # of the keys when the caller was last known
+        self._is_near = True                                 # False: a statement may have to ask another node
         self._session: Session | None = None
         self._running: Cancellation | None = None
         self._term: Term | None = None
@@ -70,14 +72,21 @@ class NodeHost:
         raise UndefinedDatabase(f'database "{databases[0]}" does not exist; every server has "main"')
 
     def _require_node(self) -> None:
-        """Raises NotLeader if this node may not answer, or the session's term is over."""
+        """Raises NotLeader if this node may not answer, or the session has lost something with its term."""
         if self._server.home is None:
             return
-        if self._term is not None and self._term.is_over:
-            raise NotLeader(_TERM_OVER)
         term = self._server.home.require()
-        if self._term is None and term is not None:
-            self._term, self._forget_term = term, term.watch(lambda: self.end(NotLeader(_TERM_OVER)))
+        if term is not self._term and term is not None:
+            if self._term is not None and self._may_hold_locks():
+                raise NotLeader(_TERM_OVER)
+            self._forget_term()
+            self._term, self._forget_term = term, term.watch(self._note_end_of_term)
+        self._is_near = term is None or not self._server.database.store.is_spread
+
+    def _note_end_of_term(self) -> None:
+        self._is_near = False
+        if self._running is not None or self._may_hold_locks():
+            self.end(NotLeader(_TERM_OVER))
 
     # ---------------------------------------------------------------- requests
 
@@ -123,7 +132,7 @@ class NodeHost:
 
     def may_answer_at_once(self) -> bool:
         """Whether the caller's key is as it was at its last request, and this node has all commits."""
-        return self._generation == self._keys.generation and self.ending is None and (
+        return self._generation == self._keys.generation and self._is_near and self.ending is None and (
             self._replica is None or self._replica.strict_ts() > 0)
 
     def begin(self) -> None:
