@@ -23,7 +23,8 @@ import threading
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Hashable, Sequence
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple
+from functools import partial
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.values import document
@@ -37,9 +38,11 @@ from phantomdb.core.values import BYTES, Kind, Type
 if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded
     from phantomdb.core.query.planning.dependencies import Dependency
+    from phantomdb.core.query.planning.links import Read
     from phantomdb.core.query.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
+T = TypeVar("T")
 Row = tuple[Any, ...]
 Rows = dict[Any, Row]                    # in result order, by identity
 _OF_ANY_KIND = frozenset({Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.ROW})
@@ -131,7 +134,8 @@ class LiveResult:
         self._bind, self._mismatches, self._has_steps = bind, mismatches, has_steps
         self._running = threading.Lock()                     # guards what follows, except _outdated_ts
         self._has_keys = False                               # in columns after the query's own
-        self._unwatched: tuple[Dependency, ...] | None = None                # to register with the hub before a run
+        self._watched: frozenset[Dependency] = frozenset()
+        self._is_registered = False                          # the hub has `_watched`; it must before a run
         self._rows: Rows | None = None
         self._updates: dict[int, tuple[Rows | None, Any]] = {}               # by id of the previous rows
         self._outdated_ts = self._seen_ts = 0
@@ -237,13 +241,12 @@ class LiveResult:
             bound = self._bound or self._plan(self._bind())
             if self._guarded is not None and self._follows_clock:
                 self._watch(bound)                           # the values before its parameters may be of the time
-            if self._unwatched is not None:
-                session.engine.live.watch(self, self._unwatched, follows_clock=self._follows_clock)
-                self._unwatched = None
-                if not self.subscribers:                     # the last has left meanwhile
-                    session.engine.live.forget(self)
+            if not self._is_registered:
+                self._register()
             self._seen_ts = session.engine.store.engine.visible_timestamp    # a commit after it may be in the result
             try:                                                             # already: then a run finds nothing new
+                if self._dependencies.has_links:
+                    self._follow_links(bound)
                 rows = self._execute(bound)
             except StalePlan:
                 self._bound = None
@@ -263,24 +266,44 @@ class LiveResult:
         session = self.session
         if self._guarded is None:
             return session.execute(bound.query, bound.parameters, version=bound.version).fetchall()
+        return self._read(bound, lambda read: read(bound.query, self._parameters))
 
-        def work(rows: RowTransaction) -> list[Row]:
+    def _read(self, bound: BoundQuery, use: Callable[[Read], T]) -> T:
+        """Calls `use` with the function that runs queries in one snapshot, and adds no policies to them."""
+        def work(rows: RowTransaction) -> T:
             if rows.catalog.version != bound.version:
                 raise StalePlan
-            return session.query_unguarded(rows, bound.query, self._parameters)
+            return use(partial(self.session.query_unguarded, rows))
 
-        return session.run(work, writes=False)
+        return self.session.run(work, writes=False)
+
+    def _follow_links(self, bound: BoundQuery) -> None:
+        """Watches the rows that the links lead to now. A commit may have changed one of these before the hub knew."""
+        watched, self._watched = self._watched, frozenset((*self._read(bound, self._dependencies.current),
+                                                           *self._inside))
+        if self._watched != watched:
+            self._register()
+            if not self._watched <= watched and self.session.engine.store.engine.visible_timestamp > self._seen_ts:
+                self._due()
+
+    def _register(self) -> None:
+        hub = self.session.engine.live
+        hub.watch(self, self._watched, follows_clock=self._follows_clock)
+        self._is_registered = True
+        if not self.subscribers:                             # the last has left meanwhile
+            hub.forget(self)
 
     def _watch(self, bound: BoundQuery) -> None:
         """Finds the rows that the result depends on. Of the tables that its functions have read, that is all rows."""
-        from phantomdb.core.query.planning.dependencies import Dependency, dependencies_of, follows_clock
+        from phantomdb.core.query.planning.dependencies import Dependencies, Dependency, follows_clock
         catalog, guarded = self.session.catalog, self._guarded
         self._parameters = bound.parameters if guarded is None else guarded.parameters(self.session, bound.parameters)
         tables = {table for relation in self._watched_inside for table in catalog.tables_below(relation)}
-        self._unwatched = (*dependencies_of(bound.query, self._parameters),
-                           *[Dependency(table, (), (), None) for table in sorted(tables)])
+        self._dependencies = Dependencies(bound.query, self._parameters)
+        self._inside = [Dependency(table, (), (), None) for table in tables]
+        self._watched, self._is_registered = frozenset((*self._dependencies.current(), *self._inside)), False
         self._follows_clock = follows_clock((bound.query, *(() if guarded is None else guarded.lifted)), catalog,
-                                            [dependency.table for dependency in self._unwatched])
+                                            tables | self._dependencies.tables)
 
     def _plan(self, bound: BoundQuery) -> BoundQuery:
         """The query as it runs: with the policies, whose tables are dependencies, too, and then the keys of its

@@ -7,12 +7,13 @@
              and price > 5                   tested on each changed row
 
 A dependency may include rows that do not matter, but never misses one that does. A condition that needs more than one
-row to be judged is dropped, so that more rows count. core/tables/live.py uses this.
+row to be judged is dropped, so that more rows count, unless links.py can follow it. core/tables/live.py uses this.
 """
 from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from phantomdb.core._ext.dataclass import fields, is_dataclass
@@ -22,14 +23,12 @@ from phantomdb.core.catalog.objects import Function, Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported, QueryError
 from phantomdb.core.query.functions import registry
+from phantomdb.core.query.planning.links import Read, Stored, Term, TermFinder, bare, is_hashed, linked_values
 from phantomdb.core.query.planning.optimizer import conjunction, conjuncts, push_conditions
 from phantomdb.core.query.planning.rewrite import columns_of, substitute, walk
 from phantomdb.core.query.rows.evaluate import compile_expression, is_immutable_cast
-from phantomdb.core.values import Kind, Type, Value
+from phantomdb.core.values import Type, Value
 
-# Kinds whose equal values are also equal, and have the same hash, in Python.
-_HASHED = frozenset({Kind.BOOL, Kind.INT, Kind.TEXT, Kind.UUID, Kind.BYTES, Kind.DATE, Kind.TIMESTAMP,
-                     Kind.TIMESTAMPTZ})
 _OF_THE_TIME = frozenset({"now", "current_timestamp", "current_date", "current_time", "localtimestamp", "localtime",
                           "transaction_timestamp", "statement_timestamp", "clock_timestamp"})
 
@@ -49,24 +48,96 @@ class _Restricted(NamedTuple):
     conditions: list[plan.Expression]
 
 
+class Dependencies:
+    """Of a query with its parameters. FeatureNotSupported: it reads the catalog's own tables, whose changes cannot be
+    watched."""
+
+    def __init__(self, query: plan.Query, parameters: Sequence[Value] = ()) -> None:
+        names = _aliases(query)
+        scans = [_Restricted(scan, [_renamed(condition, names) for condition in conditions])
+                 for scan, conditions in _scans(push_conditions(query.plan), [])]
+        self._constants, self._context = _constants(scans), EvaluationContext(parameters)
+        self._scans = [one for one in scans if one.scan.as_of is None]
+        self._plain = [_dependency(*one, self._constants, parameters) for one in self._scans]
+        self._stored = {item.column.id: Stored(number, item.stored, item.column.type)
+                        for number, one in enumerate(self._scans) for item in one.scan.columns if item.stored > 0}
+        self._crowded: set[int] = set()                      # scans with too many rows for a link to lead to them
+        self._narrow()
+
+    @property
+    def tables(self) -> set[int]:
+        return {one.table for one in self._plain}
+
+    @property
+    def has_links(self) -> bool:
+        """Whether current() depends on rows."""
+        return bool(self._wanted)
+
+    def current(self, read: Read | None = None) -> tuple[Dependency, ...]:
+        """`read` runs the queries for the values of links (links.py); without it no link counts."""
+        known: dict[Stored, set[Value]] = {}
+        for number, terms in self._terms.items() if read is not None else ():
+            if read is not None and (wanted := self._wanted.get(number)):
+                values = linked_values(self._plain[number].table, terms, wanted, known, read)
+                if values is None:
+                    self._crowded.add(number)
+                    self._narrow()
+                    return self.current(read)
+                known |= values
+        return tuple(dict.fromkeys([one for number in range(len(self._scans)) for one in self._of(number, known)]))
+
+    def _of(self, number: int, known: dict[Stored, set[Value]]) -> list[Dependency]:
+        plain, terms = self._plain[number], self._terms.get(number)
+        if plain.columns or terms is None or any(term.source and term.source not in known for term in terms):
+            return [plain]
+        return [Dependency(plain.table, ((term.linked or term.columns[0]).column,), (value,), plain.condition)
+                for term in terms for value in (term.values if term.source is None else known[term.source])]
+
+    def _narrow(self) -> None:
+        """Finds the terms of as many scans as possible, each after the scans that its links lead to."""
+        self._terms: dict[int, list[Term]] = {}
+        sources: dict[int, list[Term]] = {}
+        finder = TermFinder(self._stored, sources, self._constant)
+        by_place = {(item.scan, item.column): item for item in self._stored.values()}
+        count = -1
+        while count < len(self._terms):
+            count = len(self._terms)
+            for number, plain in enumerate(self._plain):
+                if number not in self._terms and (terms := [Term(tuple([
+                        by_place[number, column] for column in plain.columns]), plain.values)] if plain.columns
+                        else finder.of_all(number, self._scans[number].conditions)):
+                    self._terms[number] = terms
+                    if number not in self._crowded:
+                        sources[number] = terms
+        wanted = dict.fromkeys([term.source for terms in self._terms.values() for term in terms if term.source])
+        self._wanted = {number: tuple([item for item in wanted if item.scan == number])
+                        for number in {item.scan for item in wanted}}
+
+    def _constant(self, number: int, condition: plan.Expression) -> tuple[Stored, Value] | None:
+        own = {item.column.id for item in self._scans[number].scan.columns} & self._stored.keys()
+        if (equal := _equality(condition, own, self._constants)) is not None:
+            with suppress(QueryError):                       # the query itself will report it
+                return self._stored[equal[0]], compile_expression(equal[1], {}, self._context)(())
+        return None
+
+
 def dependencies_of(query: plan.Query, parameters: Sequence[Value] = ()) -> tuple[Dependency, ...]:
-    """FeatureNotSupported: the query reads the catalog's own tables, whose changes cannot be watched."""
-    restricted = list(_scans(push_conditions(query.plan), []))
-    names = _aliases(query)
+    """Those that hold whatever rows there are."""
+    return Dependencies(query, parameters).current()
+
+
+def _constants(scans: Sequence[_Restricted]) -> dict[int, plan.Expression]:
+    """The columns that have one value in all rows that matter: a = 5 and b = a imply b = 5."""
     constants: dict[int, plan.Expression] = {}
-    scans = [_Restricted(scan, [_renamed(condition, names) for condition in conditions])
-             for scan, conditions in restricted]
-    while True:                                              # a = 5 and b = a imply b = 5
+    known = -1
+    while known < len(constants):
         known = len(constants)
         for scan, conditions in scans:
             own = {item.column.id for item in scan.columns}
             for condition in conditions:
                 if (equal := _equality(condition, own, constants)) is not None:
                     constants.setdefault(*equal)
-        if len(constants) == known:
-            dependencies = [_dependency(scan, conditions, constants, parameters) for scan, conditions in scans
-                            if scan.as_of is None]
-            return tuple(dict.fromkeys(dependencies))
+    return constants
 
 
 def follows_clock(tree: object, catalog: Catalog, tables: Iterable[int]) -> bool:
@@ -172,23 +243,16 @@ def _equality(condition: plan.Expression, own: set[int], constants: dict[int, pl
     if not isinstance(condition, plan.Call) or condition.name != "=" or not _is_computable(condition):
         return None
     for side, other in (condition.arguments, condition.arguments[::-1]):
-        column = _bare(side)
-        if not isinstance(column, plan.Column) or column.id not in own or column.type.kind not in _HASHED or (
-                column.type.is_padded or other.type.is_padded):
+        column = bare(side)
+        if not isinstance(column, plan.Column) or column.id not in own or not is_hashed(column.type) or (
+                other.type.is_padded):
             continue
-        value = _bare(other)
+        value = bare(other)
         if isinstance(value, plan.Column) and value.id in constants:
             value = constants[value.id]
         if value.type.kind is column.type.kind and not columns_of(value):
             return column.id, value
     return None
-
-
-def _bare(expression: plan.Expression) -> plan.Expression:
-    """`expression` without conversions between integer types, which keep the value."""
-    while isinstance(expression, plan.Cast) and expression.argument.type.kind is expression.type.kind is Kind.INT:
-        expression = expression.argument
-    return expression
 
 
 def _dependency(scan: plan.Scan, conditions: list[plan.Expression], constants: dict[int, plan.Expression],
