@@ -19,8 +19,9 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -53,10 +54,17 @@ def running(command: list[str], **options: object) -> Iterator[subprocess.Popen[
             process.terminate()
 
 
-def postgres(stack: ExitStack, folder: Path, source: phantomdb.Database) -> str:
-    """Its URL, with the same rows."""
-    answer = subprocess.run(["pg_config", "--bindir"], capture_output=True, text=True, check=True)
-    programs = Path(answer.stdout.strip())
+def postgres_programs() -> Path:
+    return Path(subprocess.run(["pg_config", "--bindir"], capture_output=True, text=True, check=True).stdout.strip())
+
+
+def psql(url: str, text: str) -> None:
+    subprocess.run([postgres_programs() / "psql", "-q", "-v", "ON_ERROR_STOP=1", "-d", url, "-c", text], check=True)
+
+
+def postgres(stack: ExitStack, folder: Path) -> str:
+    """The URL of an empty database."""
+    programs = postgres_programs()
     data, port = folder / "postgres", free_port()
     data.mkdir()
     other_user = {"user": "nobody"} if os.geteuid() == 0 else {}             # it will not run as root
@@ -72,21 +80,24 @@ def postgres(stack: ExitStack, folder: Path, source: phantomdb.Database) -> str:
         if subprocess.run([programs / "pg_isready", "-q", "-d", url], check=False).returncode == 0:
             break
         time.sleep(0.1)
-    subprocess.run([programs / "psql", "-q", "-v", "ON_ERROR_STOP=1", "-d", url, "-c", TABLES], check=True)
-    for table in TABLE_NAMES:
-        copied = folder / f"{table}.csv"
-        source.sql(f"COPY {table} TO '{copied}' (FORMAT csv)")
-        subprocess.run([programs / "psql", "-q", "-v", "ON_ERROR_STOP=1", "-d", url, "-c",
-                        f"\\copy {table} from '{copied}' (format csv)"], check=True)
-    subprocess.run([programs / "psql", "-q", "-d", url, "-c", "VACUUM ANALYZE"], check=True)
     return url
 
 
-def postgraphile(stack: ExitStack, folder: Path, database_url: str) -> str:
+def with_flights(url: str, folder: Path, source: phantomdb.Database) -> str:
+    psql(url, TABLES)
+    for table in TABLE_NAMES:
+        copied = folder / f"{table}.csv"
+        source.sql(f"COPY {table} TO '{copied}' (FORMAT csv)")
+        psql(url, f"\\copy {table} from '{copied}' (format csv)")
+    psql(url, "VACUUM ANALYZE")
+    return url
+
+
+def postgraphile(stack: ExitStack, folder: Path, database_url: str, *more: str) -> str:
     subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", folder, PEER], check=True)
     port = free_port()
     command = [str(folder / "node_modules" / ".bin" / "postgraphile"), "-c", database_url, "-p", str(port), "-n",
-               "127.0.0.1", "--disable-query-log", "--disable-graphiql", "--max-pool-size", str(CONNECTIONS)]
+               "127.0.0.1", "--disable-query-log", "--disable-graphiql", "--max-pool-size", str(CONNECTIONS), *more]
     stack.enter_context(running(command, env=os.environ | {"NODE_ENV": "production"}, cwd=folder))
     url = f"http://127.0.0.1:{port}/graphql"
     for _ in range(300):
@@ -139,19 +150,37 @@ class Client(asyncio.Protocol):
             self._ask()
 
 
-async def load(url: str, query: str, seconds: float) -> list[float]:
-    """How long each answer took."""
+async def load(url: str, query: str, seconds: float, headers: Sequence[str]) -> list[float]:
+    """How long each answer took. `headers`: further lines for each connection."""
     parts, body = urlsplit(url), json.dumps({"query": query}).encode()
-    request = (f"POST /graphql HTTP/1.1\r\nHost: {parts.netloc}\r\nContent-Type: application/json\r\n"
-               f"Accept: application/json\r\nContent-Length: {len(body)}\r\n\r\n").encode() + body
+    requests = [(f"POST /graphql HTTP/1.1\r\nHost: {parts.netloc}\r\nContent-Type: application/json\r\n{more}"
+                 f"Accept: application/json\r\nContent-Length: {len(body)}\r\n\r\n").encode() + body
+                for more in headers]
     times_s: list[float] = []
     loop = asyncio.get_running_loop()
-    open_ = [await loop.create_connection(lambda: Client(request, times_s), parts.hostname, parts.port)
-             for _ in range(CONNECTIONS)]
+    open_ = [await loop.create_connection(partial(Client, request, times_s), parts.hostname, parts.port)
+             for request in requests]
     await asyncio.sleep(seconds)
     for transport, _ in open_:
         transport.abort()
     return times_s
+
+
+def compare(sides: dict[str, tuple[str, str]], runs: int, seconds: float, headers: Sequence[str]) -> None:
+    """Loads the sides in turns, and prints their figures. `sides`: (URL, query) by name, ours first."""
+    rates: dict[str, list[float]] = {side: [] for side in sides}
+    latest: dict[str, list[float]] = {}
+    for run in range(-1, runs):                              # the first warms up
+        for side, (url, query) in sides.items():
+            latest[side] = sorted(asyncio.run(load(url, query, seconds, headers)))
+            if run >= 0:
+                rates[side].append(len(latest[side]) / seconds)
+    for side, own in rates.items():
+        times_ms = [1000 * time_s for time_s in latest[side]]
+        print(f"{side:13} {statistics.median(own):7.0f} answers/s   median {statistics.median(times_ms):.1f} ms"
+              f"   p99 {times_ms[int(len(times_ms) * 0.99)]:.1f} ms")
+    ratio = statistics.median(a / b for a, b in zip(*rates.values(), strict=True))
+    print(f"PhantomDB / PostGraphile: {ratio:.2f}")
 
 
 def main() -> None:
@@ -162,7 +191,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as name, ExitStack() as stack:
         folder = Path(name)
         with filled() as source:
-            peer_url = postgraphile(stack, folder, postgres(stack, folder, source))
+            peer_url = postgraphile(stack, folder, with_flights(postgres(stack, folder), folder, source))
             our_url = ours(stack, folder, source)
         sides = {"PhantomDB": (our_url, QUERY), "PostGraphile": (peer_url, PEER_QUERY)}
         answers = {side: httpx.post(url, json={"query": query}, timeout=60).json()
@@ -171,19 +200,7 @@ def main() -> None:
         flights = answers["PhantomDB"]["data"]["flight"]
         assert [list(flight.values())[:5] for flight in flights] == [
             list(flight.values())[:5] for flight in answers["PostGraphile"]["data"]["allFlights"]["nodes"]]
-        rates: dict[str, list[float]] = {side: [] for side in sides}
-        latest: dict[str, list[float]] = {}
-        for run in range(-1, options.runs):                  # the first warms up
-            for side, (url, query) in sides.items():
-                latest[side] = sorted(asyncio.run(load(url, query, options.seconds)))
-                if run >= 0:
-                    rates[side].append(len(latest[side]) / options.seconds)
-        for side, runs in rates.items():
-            times_ms = [1000 * time_s for time_s in latest[side]]
-            print(f"{side:13} {statistics.median(runs):7.0f} answers/s   median {statistics.median(times_ms):.1f} ms"
-                  f"   p99 {times_ms[int(len(times_ms) * 0.99)]:.1f} ms")
-        ratio = statistics.median(a / b for a, b in zip(*rates.values(), strict=True))
-        print(f"PhantomDB / PostGraphile: {ratio:.2f}")
+        compare(sides, options.runs, options.seconds, [""] * CONNECTIONS)
 
 
 if __name__ == "__main__":

@@ -6,13 +6,16 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Hashable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from graphql import GraphQLError
 
+from phantomdb.core.access.rights import Rights, rights_of
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.storage import VERSION_BYTES
+from phantomdb.core.tables.fields import KnownFields, fields_of_collection, known_fields
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, NOT_PERSISTED, RequestError
 from phantomdb.frontends.graphql.field_types import FieldTypes
 from phantomdb.frontends.graphql.lifting import DocumentLifter, LiftedDocument
@@ -83,7 +86,7 @@ class GraphqlCache:
     def of(self, session: Session, limits: Limits, *, is_new: bool = False) -> CachedSchema:
         """The schema for the session's next request. Outside a transaction it may be out of date: then running the
         request raises StalePlan, and `is_new` reads the catalog again."""
-        audience = Audience(session.name, session.search_path, limits)
+        audience = Audience(session.name, session.role, session.search_path, limits)
         if session.rows is not None:
             return self._schema_for(session.permanent_catalog(), audience, session.rows)
         cached = self._committed.get(audience)
@@ -96,8 +99,8 @@ class GraphqlCache:
         with self._mutex:
             fields = self._fields.version(catalog)
             if rows is not None and rows.transaction.core.write_count:
-                fields = fields, tuple(self._fields.of(table, rows).version for table in catalog.objects.values()
-                                       if isinstance(table, Table) and table.is_flexible)
+                fields = fields, tuple(self._fields.of(table, rows.unguarded).version for table
+                                       in catalog.objects.values() if isinstance(table, Table) and table.is_flexible)
             key = audience, fields
             cached = self._schemas.get(key)
             if cached is None:
@@ -105,10 +108,16 @@ class GraphqlCache:
                                if other == audience), None)
                 for old in [old for old in self._schemas if old[0] == audience][:1 - CACHED_VERSIONS]:
                     del self._schemas[old]
-                schema = Schema(catalog, audience, lambda table: self._fields.of(table, rows),
+                schema = Schema(catalog, audience, partial(self._known, rights_of(catalog, audience.role), rows),
                                 list(self._resolvers.values()), before)
                 cached = CachedSchema(schema)
             return self._schemas.put(key, cached)
+
+    def _known(self, rights: Rights, rows: RowTransaction | None, table: Table) -> KnownFields:
+        """The fields that were found in documents would tell of hidden ones."""
+        if rights.sees_all(table):
+            return self._fields.of(table, rows and rows.unguarded)
+        return known_fields(fields_of_collection(table.validator, ()))
 
     def add_resolver(self, resolver: Resolver) -> None:
         """Replaces a resolver of the same name."""

@@ -25,8 +25,8 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from graphql import (
-    FieldNode, FragmentDefinitionNode, FragmentSpreadNode, GraphQLField, GraphQLIncludeDirective, GraphQLObjectType,
-    GraphQLSkipDirective, InlineFragmentNode, SelectionSetNode,
+    FieldNode, FragmentDefinitionNode, FragmentSpreadNode, GraphQLError, GraphQLField, GraphQLIncludeDirective,
+    GraphQLObjectType, GraphQLSkipDirective, InlineFragmentNode, SelectionSetNode,
 )
 
 from phantomdb.core._ext.dataclass import dataclass, field, replace
@@ -156,7 +156,7 @@ class RowSource:
 
     def row_key(self) -> list[plan.Expression]:
         """The expressions that identify a row, which also order the rows."""
-        if self.entity.is_collection:
+        if self.entity.is_collection and self.entity.row_key:
             return [self.value(self.entity.attributes[FLEXIBLE_KEY])]
         return [self.column(number) for number in self.entity.row_key]
 
@@ -172,6 +172,10 @@ class RowSource:
             return plan.Scan(relation.id, columns, self.compiler.as_of)
         assert isinstance(relation, View)
         self.compiler.tables.update(relation.depends_on)
+        if self.compiler.schema.rights.is_limited:           # the core decides with whose rights the view reads
+            if self.compiler.as_of is not None:
+                raise GraphQLError(f"{self.entity.name} is a view, which only an admin can read with asOf")
+            return plan.ViewScan(relation.id, tuple(plan.ScanColumn(item.column, item.stored + 1) for item in columns))
         query = renumbered(relation.query, self.builder.column, lambda: next(self.compiler.common_tables))
         node, as_of = query.plan, self.compiler.as_of
         if as_of is not None:
@@ -367,6 +371,8 @@ class Compiler:
         from phantomdb.frontends.sql.routines.inlining import inlined
         catalog, audience = self.schema.catalog, self.schema.audience
         names, self.builder.is_kept = Names(catalog, audience.database, audience.search_path), True
+        if self.schema.rights.is_limited:
+            names.rights, names.keeps_views = self.schema.rights, True
         result = inlined(QueryBinder(self.builder, names), node)
         return node if any(getattr(catalog.get(number), "is_flexible", False) for number in names.used) else result
 

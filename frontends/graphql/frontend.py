@@ -8,7 +8,7 @@ catalog in this transaction. A repeated request is neither parsed nor compiled a
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
@@ -116,10 +116,11 @@ class GraphqlSession:
 
     # ---------------------------------------------------------------- fields in Python, texts known by their hash
 
-    def field(self, type_name: str) -> Callable[[F], F]:
-        """Decorator: a function that computes a field of the rows of a type. resolvers.py describes these functions."""
+    def field(self, type_name: str, *, roles: Iterable[str] = ()) -> Callable[[F], F]:
+        """Decorator: a function that computes a field of the rows of a type. resolvers.py describes these functions.
+        `roles`: of CREATE ROLE, which get a field of Query or Mutation."""
         def register(function: F) -> F:
-            self._cache.add_resolver(resolver(type_name, function))
+            self._cache.add_resolver(resolver(type_name, function, roles))
             return function
         return register
 
@@ -208,7 +209,7 @@ class GraphqlSession:
         field = first.compiled.fields[0]
         if field.query is not None:                          # subscribers of one query share its responses
             return GraphqlSubscription(LiveQuery(own.session, bind, has_steps=field.has_steps), None, refuse)
-        return GraphqlSubscription(field.stream(own.session.engine.live, first.parameters),
+        return GraphqlSubscription(field.stream(own.session, first.parameters),
                                    partial(_pushed_response, first.compiled), refuse)
 
     def _run(self, cached: CachedSchema, operation: Operation, request: Request) -> GraphqlResult:
@@ -228,6 +229,7 @@ class GraphqlSession:
                    ) -> tuple[list[Any], dict[str, Any]]:
         """(values, extension with the plans)"""
         executor = self.session.executor
+        cached.schema.rights.require_figures("@explain")
         executor.profiles = []
         try:
             values = self._values(cached, operation, request, _unchanged)

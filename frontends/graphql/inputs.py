@@ -12,7 +12,7 @@
 """
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import cache
 from typing import Any
 
@@ -197,13 +197,15 @@ class Inputs:
             referring = {item.column for relation in writable_relations(entity).values() if not relation.is_list
                          for item in relation.attributes}
             input_fields = {}
-            for item in writable(entity):
+            for item in entity.inserted.values():
                 type_ = self.value_type(item.type)
                 is_required = not entity.is_collection and item.column not in referring and not item.is_nullable and (
                     not _has_default(entity, item))
                 input_fields[item.name] = GraphQLInputField(GraphQLNonNull(type_) if is_required else type_,
                                                             description=item.comment or None)
             for name, relation in writable_relations(entity).items():
+                if "insert" not in self._entities[relation.target].verbs:
+                    continue
                 target = self.insert(self._entities[relation.target])
                 input_fields[name] = GraphQLInputField(
                     GraphQLList(GraphQLNonNull(target)) if relation.is_list else target)
@@ -212,11 +214,22 @@ class Inputs:
 
     def set(self, entity: Entity) -> GraphQLInputObjectType:
         """New values of a row, and what to do with the rows of its relations."""
-        def fields() -> dict[str, GraphQLInputField]:
-            return {**{item.name: GraphQLInputField(self.value_type(item.type)) for item in writable(entity)},
-                    **{name: GraphQLInputField((self._set_many if relation.is_list else self._set_one)(
-                        self._entities[relation.target])) for name, relation in writable_relations(entity).items()}}
-        return self._once("Set", entity, fields)
+        return self._once("Set", entity, lambda: self._set_fields(entity, entity.updated))
+
+    def upsert(self, entity: Entity) -> GraphQLInputObjectType:
+        """`set`, unless the role may give a new row attributes that it may not update, such as the key."""
+        if entity.inserted.keys() <= entity.updated.keys():
+            return self.set(entity)
+        return self._once("Upsert", entity, lambda: self._set_fields(entity, {**entity.inserted, **entity.updated}))
+
+    def _set_fields(self, entity: Entity, attributes: Mapping[str, Attribute]) -> dict[str, GraphQLInputField]:
+        fields = {name: GraphQLInputField(self.value_type(item.type)) for name, item in attributes.items()}
+        for name, relation in writable_relations(entity).items():
+            target = self._entities[relation.target]
+            may_connect = relation.refers and all(item.name in attributes for item in relation.attributes)
+            if target.row_key and (target.verbs or may_connect):
+                fields[name] = GraphQLInputField((self._set_many if relation.is_list else self._set_one)(target))
+        return fields
 
     def changes(self, entity: Entity) -> dict[str, Any]:
         """The types of `set` and `inc`. `set` is required where there is no `inc`."""
@@ -226,17 +239,17 @@ class Inputs:
 
     def _increments(self, entity: Entity) -> GraphQLInputObjectType | None:
         """What to add to the numbers of a row; None: it has none."""
-        fields = {item.name: GraphQLInputField(output_type(item.type)) for item in writable(entity)
-                  if item.type.is_number and (item.path or not entity.is_collection)}
+        fields = {item.name: GraphQLInputField(output_type(item.type)) for item in entity.updated.values()
+                  if item.type.is_number and item.name in entity.attributes and (item.path or not entity.is_collection)}
         return self._once("Inc", entity, fields, description="Added to the values that are there.") if fields else None
 
     def _set_one(self, entity: Entity) -> GraphQLInputObjectType:
         """What to do with the single row of a relation."""
-        return self._once("SetOne", entity, lambda: {
-            "insert": GraphQLInputField(self.insert(entity), description="A new row."),
-            "connect": GraphQLInputField(self.where(entity), description="The one row that passes."),
-            "update": GraphQLInputField(self.set(entity), description="The related row."),
-            "delete": GraphQLInputField(GraphQLBoolean, description="The related row.")}, is_one_of=True)
+        return self._once("SetOne", entity, lambda: _actions(entity, {
+            "insert": (lambda: self.insert(entity), "A new row."),
+            "connect": (lambda: self.where(entity), "The one row that passes."),
+            "update": (lambda: self.set(entity), "The related row."),
+            "delete": (lambda: GraphQLBoolean, "The related row.")}), is_one_of=True)
 
     def _set_many(self, entity: Entity) -> GraphQLInputObjectType:
         """What to do with the rows of a relation."""
@@ -246,24 +259,21 @@ class Inputs:
         some = self._once("SetSome", entity, lambda: {
             "where": GraphQLInputField(GraphQLNonNull(self.where(entity))),
             **{name: GraphQLInputField(type_) for name, type_ in self.changes(entity).items()}})
-        return self._once("SetMany", entity, lambda: {
-            "insert": GraphQLInputField(several(self.insert(entity)), description="New rows."),
-            "connect": GraphQLInputField(several(self.where(entity)), description="Each: the one row that passes."),
-            "update": GraphQLInputField(several(some), description="Those of its rows that pass."),
-            "delete": GraphQLInputField(self.where(entity), description="Those of its rows that pass; {}: all.")})
+        return self._once("SetMany", entity, lambda: _actions(entity, {
+            "insert": (lambda: several(self.insert(entity)), "New rows."),
+            "connect": (lambda: several(self.where(entity)), "Each: the one row that passes."),
+            "update": (lambda: several(some), "Those of its rows that pass."),
+            "delete": (lambda: self.where(entity), "Those of its rows that pass; {}: all.")}))
+
+
+def _actions(entity: Entity, all_: Mapping[str, tuple[Callable[[], Any], str]]) -> dict[str, GraphQLInputField]:
+    """The fields for those actions on related rows that the role may take. `all_`: (type, description) by verb."""
+    return {verb: GraphQLInputField(type_(), description=description) for verb, (type_, description) in all_.items()
+            if verb in ("connect", *entity.verbs)}
 
 
 def enum_name(catalog: Catalog, types: TypeNames, enumeration: Enumeration, kind: str) -> str:
     return types.named(enumeration.id, type_name(full_name(catalog, enumeration)), kind)
-
-
-def writable(entity: Entity) -> list[Attribute]:
-    """Attributes that a request may write: all except computed ones."""
-    if entity.is_collection:
-        return list(entity.attributes.values())
-    columns = {column.id: column for column in entity.table.columns}
-    return [item for item in entity.attributes.values()
-            if columns[item.column].generated is None and columns[item.column].identity != "always"]
 
 
 def writable_relations(entity: Entity) -> dict[str, Relation]:

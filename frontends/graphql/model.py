@@ -102,6 +102,15 @@ class Key:
     index: int
 
 
+@dataclass(frozen=True, slots=True)
+class Grants:
+    """What a role of CREATE ROLE may write in a table: attributes by name, which it need not be able to read."""
+
+    inserted: Mapping[str, Attribute]
+    updated: Mapping[str, Attribute]
+    deletes: bool
+
+
 class TypeNames:
     """The names of all entities' types, each unique."""
 
@@ -138,7 +147,8 @@ class TypeNames:
 @dataclass(slots=True, eq=False)
 class Entity:
     """A table, view, collection or record. `full_name`: with its schema. `fields`: the names of its fields in Query and
-    Subscription, by ROWS_FIELDS, DELTAS and the index of a key. `keys`: the primary key first, if there is one."""
+    Subscription, by ROWS_FIELDS, DELTAS and the index of a key. `keys`: the primary key first, if there is one.
+    `attributes`, `keys` and `relations` are those that the role may read. `grants` None: it needs none."""
 
     relation: Table | View | Record
     full_name: str
@@ -147,6 +157,7 @@ class Entity:
     relations: dict[str, Relation] = field(default_factory=dict)
     keys: list[Key] = field(default_factory=list)
     fields: dict[str | int, str] = field(default_factory=dict)
+    grants: Grants | None = None
 
     @property
     def base_name(self) -> str:
@@ -180,9 +191,47 @@ class Entity:
 
     @property
     def row_key(self) -> tuple[int, ...]:
-        """The columns that always order the rows; a view has none."""
-        return tuple(number or ROW_KEY for number in self.relation.primary_key) if isinstance(self.relation, Table) \
-            else ()
+        """The columns that always order the rows. A view has none, nor has a table whose key the role may not read:
+        an order or a cursor would tell it."""
+        table = self.relation
+        if not isinstance(table, Table) or (self.grants is not None and not (
+                self.attributes and (table.has_hidden_key or self.primary_key))):
+            return ()
+        return tuple(number or ROW_KEY for number in table.primary_key)
+
+    @property
+    def inserted(self) -> Mapping[str, Attribute]:
+        """The attributes that a new row may be given."""
+        return self._writable(self.attributes if self.grants is None else self.grants.inserted)
+
+    @property
+    def updated(self) -> Mapping[str, Attribute]:
+        """Those that an update may set. It finds its rows by their keys."""
+        return self._writable(self.attributes if self.grants is None else self.grants.updated if self.row_key else {})
+
+    @property
+    def may_delete(self) -> bool:
+        return bool(self.row_key) and (self.grants is None or self.grants.deletes)
+
+    def _writable(self, attributes: Mapping[str, Attribute]) -> Mapping[str, Attribute]:
+        if not isinstance(self.relation, Table):
+            return {}
+        computed = {column.id for column in self.relation.columns if column.generated or column.identity == "always"}
+        return {name: item for name, item in attributes.items() if item.column not in computed}
+
+    @property
+    def verbs(self) -> list[str]:
+        """Of its mutations."""
+        if not isinstance(self.relation, Table):
+            return []
+        inserts, updates = self.grants is None or bool(self.inserted), self.grants is None or bool(self.updated)
+        return [verb for verb, has in (("insert", inserts), ("update", updates), ("delete", self.may_delete),
+                                       ("upsert", inserts and updates and self.upsert_keys)) if has]
+
+    @property
+    def upsert_keys(self) -> list[Key]:
+        deferrable = {index.id for index in self.table.indexes if index.is_deferrable}
+        return [key for key in self.keys if key.index not in deferrable]
 
     @property
     def primary_key(self) -> Key | None:

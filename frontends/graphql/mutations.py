@@ -17,13 +17,15 @@ from typing import Any
 
 from graphql import (
     FieldNode, GraphQLArgument, GraphQLEnumType, GraphQLError, GraphQLField,
-    GraphQLInputObjectType, GraphQLList, GraphQLNonNull, ListValueNode, ObjectValueNode, ValueNode, VariableNode,
-    get_named_type,
+    GraphQLInputObjectType, GraphQLInt, GraphQLList, GraphQLNonNull, ListValueNode, ObjectValueNode, ValueNode,
+    VariableNode, get_named_type,
 )
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.wire.json_writer import JsonShape
+from phantomdb.core._ext.wire import json_writer
+from phantomdb.core._ext.wire.json_writer import JsonShape, ValueShape
 from phantomdb.core.query import plan
+from phantomdb.core.query.errors import InsufficientPrivilege
 from phantomdb.core.values import BYTES, array
 from phantomdb.frontends.graphql.compiler import (
     SCHEMA_FIELD, Arguments, Compiler, RowSource, Run, SchemaField, Selection,
@@ -38,52 +40,48 @@ from phantomdb.frontends.graphql.writing import MutationWriter, changes_of
 WRITTEN_ARGUMENTS = ("rows", "set", "inc")   # read when a mutation runs: no plan depends on them
 
 
-def mutations(schema: SchemaBase, entity: Entity) -> list[tuple[int, str, GraphQLField]]:
-    """(id of the table or key, name, field) of each field of Mutation for an entity."""
-    if not entity.row_key:
-        return []
-    inputs = schema.inputs
-    fields: list[tuple[int, str, GraphQLField]] = []
-
-    def add(verb: str, arguments: dict[str, GraphQLArgument], key: Key | None = None) -> None:
-        type_ = schema.rows_type(entity) if key is None else schema.object_type(entity)
-        fields.append((entity.table.id if key is None else key.index,
-                      f"{verb}{entity.base_type}{'' if key is None else key.name}",
-                       GraphQLField(type_, arguments, extensions={SCHEMA_FIELD: MutationField(entity, verb, key)})))
-
-    def several(type_: Any) -> GraphQLArgument:
-        return GraphQLArgument(GraphQLNonNull(GraphQLList(GraphQLNonNull(type_))))
-
-    wanted = GraphQLArgument(GraphQLNonNull(inputs.where(entity)), description="{} for all rows.")
-    changes = {name: GraphQLArgument(type_) for name, type_ in inputs.changes(entity).items()}
-    add("insert", {"rows": several(inputs.insert(entity))})
-    add("update", {"where": wanted, **changes})
-    add("delete", {"where": wanted})
-    deferrable = {index.id for index in entity.table.indexes if index.is_deferrable}
-    taken = Names()
-    names = {taken.take(_constant(key.name.removeprefix("By"))): key.index for key in entity.keys
-             if key.index not in deferrable}
-    if names:
-        by = GraphQLEnumType(entity.types.of(entity, "Key"), names)
-        add("upsert", {"rows": several(inputs.set(entity)), "by": argument(
-            GraphQLNonNull(by), next(iter(names)), "The key that tells whether the row exists.")})
-    for key in entity.keys:
-        add("update", {**inputs.key_arguments(key), **changes}, key)
-        add("delete", inputs.key_arguments(key), key)
+def mutations(schema: SchemaBase, entity: Entity) -> list[tuple[int, GraphQLField]]:
+    """The fields of Mutation for an entity, in the order of mutation_names(), each with the id of its table or key."""
+    fields: list[tuple[int, GraphQLField]] = []
+    for number, verb, key in _kinds(entity):
+        type_ = GraphQLNonNull(GraphQLInt) if not entity.row_key else schema.rows_type(entity) if key is None else \
+            schema.object_type(entity)
+        fields.append((number, GraphQLField(
+            type_, _arguments(schema, entity, verb, key), extensions={SCHEMA_FIELD: MutationField(entity, verb, key)},
+            description=None if entity.row_key else "The number of new rows, which this role may not read.")))
     return fields
 
 
 def mutation_names(entity: Entity) -> list[tuple[int, str]]:
     """The ids and names of mutations()."""
-    if not entity.row_key:
-        return []
-    deferrable = {index.id for index in entity.table.indexes if index.is_deferrable}
-    verbs = ["insert", "update", "delete"]
-    if any(key.index not in deferrable for key in entity.keys):
-        verbs.append("upsert")
     base = entity.base_type
-    return [*((entity.table.id, verb + base) for verb in verbs),
-            *((key.index, verb + base + key.name) for key in entity.keys for verb in ("update", "delete"))]
+    return [(number, verb + base + ("" if key is None else key.name)) for number, verb, key in _kinds(entity)]
+
+
+def _kinds(entity: Entity) -> list[tuple[int, str, Key | None]]:
+    verbs = entity.verbs
+    return [*((entity.relation.id, verb, None) for verb in verbs),
+            *((key.index, verb, key) for key in entity.keys for verb in ("update", "delete") if verb in verbs)]
+
+
+def _arguments(schema: SchemaBase, entity: Entity, verb: str, key: Key | None) -> dict[str, GraphQLArgument]:
+    inputs = schema.inputs
+
+    def several(type_: Any) -> GraphQLArgument:
+        return GraphQLArgument(GraphQLNonNull(GraphQLList(GraphQLNonNull(type_))))
+
+    if verb == "insert":
+        return {"rows": several(inputs.insert(entity))}
+    if verb == "upsert":
+        taken = Names()
+        names = {taken.take(_constant(key.name.removeprefix("By"))): key.index for key in entity.upsert_keys}
+        by = GraphQLEnumType(entity.types.of(entity, "Key"), names)
+        return {"rows": several(inputs.upsert(entity)),
+                "by": argument(GraphQLNonNull(by), next(iter(names)), "The key that tells whether the row exists.")}
+    wanted = inputs.key_arguments(key) if key is not None else {
+        "where": GraphQLArgument(GraphQLNonNull(inputs.where(entity)), description="{} for all rows.")}
+    return wanted if verb == "delete" else wanted | {
+        name: GraphQLArgument(type_) for name, type_ in inputs.changes(entity).items()}
 
 
 def _constant(name: str) -> str:
@@ -109,7 +107,8 @@ def _require_variables(node: ValueNode, type_: Any, variables: VariableValues) -
 @dataclass(frozen=True, slots=True)
 class CompiledMutation:
     """A compiled field of Mutation. `target`: the rows to change, each beginning with its key, and for a deletion with
-    the selected fields. `returned`: the selected fields of the written rows, by their keys."""
+    the selected fields. `returned`: the selected fields of the written rows, by their keys; None if nothing is selected
+    that has to be read."""
 
     name: str
     nodes: Sequence[FieldNode]
@@ -144,6 +143,14 @@ class CompiledMutation:
         keys = writer.finish(entity, keys)
         if self.returned is not None:
             rows = session.executor.by_keys(self.returned, run.rows, [*run.parameters, keys])
+            if len(rows) < len(set(keys)) and self.schema.rights.has_policies(entity.table):
+                raise InsufficientPrivilege(
+                    f'new row violates row-level security policy for table "{entity.table.name}": the role may not '
+                    "read it, so select only __typename", table=entity.table.name)
+        elif self.schema_field.verb != "delete":
+            rows = [()] * len(keys)
+        if not entity.row_key:
+            return len(rows)
         return rows if not self.is_nullable else rows[0] if rows else None
 
 
@@ -156,13 +163,16 @@ class MutationField(SchemaField):
     key: Key | None
 
     def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> CompiledMutation:
-        schema, type_ = compiler.schema, compiler.schema.object_type(self.entity)
+        schema = compiler.schema
         target = returned = shape = None
         mutation_type = schema.graphql.mutation_type
         assert mutation_type is not None
         taken = mutation_type.fields[nodes[0].name.value].args
         for node in nodes[0].arguments or ():
             _require_variables(node.value, taken[node.name.value].type, compiler.variables)
+        if not self.entity.row_key:
+            return CompiledMutation(name, nodes, ValueShape(json_writer.INTEGER), False, self, schema, None, None)
+        type_ = schema.object_type(self.entity)
         if "where" in arguments:
             require_conditions(self.entity, arguments["where"], schema.entities)
         if self.verb in ("update", "delete"):
@@ -177,6 +187,7 @@ class MutationField(SchemaField):
             keys = plan.Parameter(array(BYTES), compiler.parameter_count)
             rows = Selection(RowSource(compiler, self.entity, keys))
             shape = compiler.object(rows, rows.source, type_, nodes)
-            returned = rows.query(rows.node(None, (), None, None))
+            if rows.outputs or not schema.rights.has_policies(self.entity.table):
+                returned = rows.query(rows.node(None, (), None, None))
         return CompiledMutation(name, nodes, shape if self.key is not None else compiler.list_shape(shape),
                                 self.key is not None, self, schema, target, returned)

@@ -23,7 +23,7 @@ import datetime
 import inspect
 import types
 import typing
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, get_args, get_origin
 from uuid import UUID
 
@@ -43,6 +43,7 @@ from phantomdb.frontends.graphql.names import field_name
 from phantomdb.frontends.graphql.scalars import loose_shape_of, output_type
 
 if TYPE_CHECKING:
+    from phantomdb.core.access.rights import Rights
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.session import Session
 
@@ -76,6 +77,13 @@ class Resolver:
     type: Type
     is_nullable: bool
     takes_context: bool
+    roles: frozenset[str] = frozenset()
+
+    def is_for(self, rights: Rights) -> bool:
+        """A root field can do anything, so a role of CREATE ROLE has it only if it is among `roles`, or inherits from
+        one that is."""
+        return self.owner not in ("Query", "Mutation") or rights.level is not None or not self.roles.isdisjoint(
+            rights.names)
 
     @property
     def name(self) -> str:
@@ -92,7 +100,7 @@ class Resolver:
         return {self.arguments[name][0]: value for name, value in arguments.items()}
 
 
-def resolver(owner: str, function: Function) -> Resolver:
+def resolver(owner: str, function: Function, roles: Iterable[str] = ()) -> Resolver:
     """InvalidDefinition: an annotation is missing, or GraphQL has no type for it."""
     hints = typing.get_type_hints(function)
     parameters = [item for item in inspect.signature(function).parameters.values() if item.name != CONTEXT]
@@ -112,7 +120,8 @@ def resolver(owner: str, function: Function) -> Resolver:
             item.default if has_default else None)
     type_, is_nullable = _type_of(function, hints.get("return"), "return")
     return Resolver(owner, function, tuple(attributes), arguments, type_, is_nullable,
-                    CONTEXT in inspect.signature(function).parameters)
+                    CONTEXT in inspect.signature(function).parameters,
+                    frozenset([roles] if isinstance(roles, str) else roles))
 
 
 def _type_of(function: Function, hint: Any, name: str) -> tuple[Type, bool]:

@@ -1,4 +1,4 @@
-"""The GraphQL schema of a catalog.
+"""The GraphQL schema of a catalog, for one role.
 
     type Query {
       flight(where: FlightWhere, orderBy: [FlightOrder!], limit: Int, offset: Int, asOf: DateTime): [Flight!]!
@@ -26,6 +26,7 @@ from graphql import (
     specified_directives,
 )
 
+from phantomdb.core.access.rights import rights_of
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.tables.fields import KnownFields
@@ -47,6 +48,7 @@ from phantomdb.frontends.graphql.names import Names
 from phantomdb.frontends.graphql.nodes import NODE, id_field, node_field
 from phantomdb.frontends.graphql.objects import object_field
 from phantomdb.frontends.graphql.resolvers import Resolver, ResolverField, computed_field
+from phantomdb.frontends.graphql.rights import entities_of
 from phantomdb.frontends.graphql.routines import Routine, functions_of, routines
 from phantomdb.frontends.graphql.scalars import JSON_SCALAR, scalar_of
 from phantomdb.frontends.graphql.schema_base import Audience, SchemaBase
@@ -65,12 +67,13 @@ class _RootNames:
     def __init__(self, entities: Mapping[int, Entity], functions: Iterable[str]) -> None:
         """`functions`: names of other fields of Mutation."""
         self.rows: dict[str, int] = {}
-        for number, entity in entities.items():
+        readable = {number: entity for number, entity in entities.items() if entity.attributes}
+        for number, entity in readable.items():
             for ending in ROWS_FIELDS:
                 if ending != "Connection" or entity.row_key:
                     self.rows[entity.fields[ending]] = number
             self.rows |= {entity.fields[key.index]: number for key in entity.keys}
-        self.deltas = {entity.fields[DELTAS]: number for number, entity in entities.items()}
+        self.deltas = {entity.fields[DELTAS]: number for number, entity in readable.items()}
         wanted = sorted(((order, number, name) for number, entity in entities.items()
                          for order, name in mutation_names(entity)), key=lambda item: item[0])
         names = Names(functions)                             # older tables keep their names, as in Query
@@ -82,16 +85,18 @@ class _RootNames:
         self.routines: dict[int, Routine] = {}               # root fields, by id of the function
         self.computed: dict[int, list[Routine]] = {}         # by id of the entity that has the fields
 
-    def add_objects(self, catalog: Catalog, database: str, entities: Mapping[int, Entity], types: TypeNames,
+    def add_objects(self, catalog: Catalog, audience: Audience, entities: Mapping[int, Entity], types: TypeNames,
                     queries: Names) -> None:
         """Names enums and functions, in the order of their age. `queries`: the names that Query has so far."""
-        found = catalog.database(database)
+        found, rights = catalog.database(audience.database), rights_of(catalog, audience.role)
         for schema in [] if found is None else catalog.schemas(found.id):
             for enumeration in sorted(catalog.enumerations(schema.id), key=lambda item: item.id):
                 for kind in ("", "Where", "ListWhere"):
                     enum_name(catalog, types, enumeration, kind)
-        functions = functions_of(catalog, database)
-        for routine in routines(catalog, functions, entities, types, queries, self._taken_mutations) if functions \
+        functions = [function for function in functions_of(catalog, audience.database)
+                     if rights.may("execute", function) and rights.may_use(function)]
+        readable = {number: entity for number, entity in entities.items() if entity.attributes}
+        for routine in routines(catalog, functions, readable, types, queries, self._taken_mutations) if functions \
                 else ():
             number = routine.function.id
             if routine.entity is not None:
@@ -112,25 +117,28 @@ class Schema(SchemaBase):
     def __init__(self, catalog: Catalog, audience: Audience, known: Callable[[Table], KnownFields],
                  resolvers: Sequence[Resolver] = (), previous: Schema | None = None) -> None:
         """`previous`: an earlier schema with the same resolvers, whose unchanged parts are reused."""
-        self._resolvers = resolvers
+        rights = rights_of(catalog, audience.role)
+        self._resolvers = [resolver for resolver in resolvers if resolver.is_for(rights)]
         self._known: dict[int, KnownFields] = {}             # of collections
 
         def remembered(table: Table) -> KnownFields:
             return self._known.setdefault(table.id, known(table))
         by_id = None if previous is None or previous.catalog is not catalog else renewed_entities(
-            previous.entities, previous._known, remembered)
+            previous._all, previous._known, remembered)
         if by_id is None or previous is None:
             types, queries = TypeNames(), Names((*RESERVED_FIELDS, "_changes", *self._resolver_fields("Query")))
             by_id = entities(catalog, audience.database, remembered, types, queries,
-                             None if previous is None else previous.entities)
-            self._names = _RootNames(by_id, self._resolver_fields("Mutation"))
-            self._names.add_objects(catalog, audience.database, by_id, types, queries)
+                             None if previous is None else previous._all)
+            granted = entities_of(rights, by_id)
+            self._names = _RootNames(granted, self._resolver_fields("Mutation"))
+            self._names.add_objects(catalog, audience, granted, types, queries)
         else:
-            self._names, types = previous._names, previous.types
-        super().__init__(catalog, audience, by_id, types,
+            self._names, types, granted = previous._names, previous.types, entities_of(rights, by_id)
+        self._all: dict[int, Entity] = by_id                 # whatever the role
+        super().__init__(catalog, audience, granted, types,
                          LazySchema([*specified_directives, EXPLAIN], types.owner, common_types))
         # their known fields may change without a change of the catalog
-        self.has_collections = any(entity.is_collection for entity in by_id.values())
+        self.has_collections = any(entity.is_collection for entity in granted.values())
         self._objects: dict[int, GraphQLObjectType] = {}
         self._connections, self._aggregates = Connections(self), Aggregates(self.inputs)
         functions = {owner: dict.fromkeys(self._resolver_fields(owner), _NOBODY) for owner in ("Query", "Mutation")}
@@ -158,6 +166,8 @@ class Schema(SchemaBase):
         if entity is None:
             routine = self._names.routines.get(owner)
             return {} if routine is None or routine.is_mutation else self._function_fields(routine)
+        if not entity.attributes:
+            return {}
         fields = self._members(entity, None)
         for key in entity.keys:
             fields[entity.fields[key.index]] = GraphQLField(
@@ -171,7 +181,7 @@ class Schema(SchemaBase):
             field.extensions[SCHEMA_FIELD] = LiveField(field.extensions[SCHEMA_FIELD])
         if owner == _NOBODY:
             fields["_changes"] = changes_field()
-        elif owner in self.entities:
+        elif owner in self.entities and fields:
             fields[self.entities[owner].fields[DELTAS]] = steps_field(self, self.entities[owner])
         elif (routine := self._names.routines.get(owner)) and routine.entity and routine.endings == ROWS_FIELDS:
             fields[routine.name + DELTAS] = self._with_arguments(routine, steps_field(self, routine.entity, routine))
@@ -180,11 +190,12 @@ class Schema(SchemaBase):
     def _query(self, owner: int) -> dict[str, GraphQLField]:
         fields = self._rows(owner)
         if owner != _NOBODY:                                 # Relay wants `node` to have one argument
-            for field in fields.values() if owner in self.entities else ():
+            has_past = self.rights.may_read_past or not isinstance(self.audience.role, str)
+            for field in fields.values() if has_past and owner in self.entities else ():
                 field.args["asOf"] = _AS_OF
             return fields
         fields |= self._resolver_fields("Query")
-        return fields or {"_empty": GraphQLField(GraphQLBoolean, description="There is no table yet.")}
+        return fields or {"_empty": GraphQLField(GraphQLBoolean, description="There is no table to read.")}
 
     def _mutation(self, owner: int) -> dict[str, GraphQLField]:
         if owner == _NOBODY:
@@ -193,7 +204,7 @@ class Schema(SchemaBase):
             routine = self._names.routines.get(owner)
             return self._function_fields(routine) if routine is not None and routine.is_mutation else {}
         fields = sorted(mutations(self, self.entities[owner]), key=lambda item: item[0])
-        return {name: field for name, (_, _, field) in zip(self._names.mutations_of[owner], fields, strict=True)}
+        return {name: field for name, (_, field) in zip(self._names.mutations_of[owner], fields, strict=True)}
 
     def _resolver_fields(self, owner: str) -> dict[str, GraphQLField]:
         return {resolver.name: resolver.field(ResolverField(resolver))
@@ -251,7 +262,8 @@ class Schema(SchemaBase):
             for routine in self._names.computed.get(entity.relation.id, ()):
                 members |= self._function_fields(routine)
             for own in self._resolvers:                      # a resolver replaces a column of the same name
-                if own.owner == entity.type_name:
+                if own.owner == entity.type_name and (entity.grants is None
+                                                      or entity.attributes.keys() >= set(own.attributes)):
                     members[own.name] = computed_field(own, entity)
             return members
         comment = entity.relation.comment if isinstance(entity.relation, Table) else ""

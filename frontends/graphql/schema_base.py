@@ -8,9 +8,11 @@ from typing import Any, NamedTuple, TypeVar, cast
 
 from graphql import GraphQLList, GraphQLNonNull, GraphQLObjectType
 
+from phantomdb.core.access.rights import rights_of
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query import plan
+from phantomdb.core.roles import AnyRole
 from phantomdb.frontends.graphql.inputs import Inputs
 from phantomdb.frontends.graphql.lazy import LazySchema
 from phantomdb.frontends.graphql.limits import Limits
@@ -24,6 +26,7 @@ class Audience(NamedTuple):
     """What a schema depends on, besides the catalog. `search_path`: for the bodies of functions."""
 
     database: str
+    role: AnyRole
     search_path: tuple[str, ...]
     limits: Limits
 
@@ -35,6 +38,7 @@ class SchemaBase(ABC):
                  graphql: LazySchema) -> None:
         self.catalog, self.audience, self.entities, self.types = catalog, audience, entities, types
         self.limits, self.graphql = audience.limits, graphql
+        self.rights = rights_of(catalog, audience.role)
         self.inputs = Inputs(catalog, entities, types)
         self.searches: Bounded[Hashable, plan.Query] = Bounded(CACHED_SEARCHES)
         self._made: dict[Hashable, object] = {}

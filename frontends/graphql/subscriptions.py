@@ -29,7 +29,8 @@ from phantomdb.core._ext.wire.json_writer import (
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.live import LiveUpdate
-from phantomdb.core.tables.live import ChangeHub, ChangeStream
+from phantomdb.core.tables.live import ChangeStream
+from phantomdb.core.tables.rows import HIDDEN
 from phantomdb.core.values import BIGINT, JSON
 from phantomdb.frontends.graphql.calls import Origin, rows_of
 from phantomdb.frontends.graphql.compiler import (
@@ -44,6 +45,7 @@ from phantomdb.frontends.graphql.schema_base import SchemaBase
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.session import Session
 
 _TOKEN, _JSON = scalar_of(BIGINT), scalar_of(JSON)
 _NUMBER, _TEXT = ValueShape(json_writer.INTEGER), ValueShape(json_writer.TEXT)
@@ -175,7 +177,7 @@ class ChangesField(SchemaField):
         schema = compiler.schema
         rows = _RowWriter()
         names = {number: entity.name for number, entity in schema.entities.items()
-                 if isinstance(entity.relation, Table)}
+                 if entity.row_key}
         shape = _object(compiler, CHANGES, nodes, {
             "token": (0, _TOKEN.shape), "changes": (1, lambda fields: ListShape(_object(compiler, CHANGE, fields, {
                 "table": (0, ConvertedShape(lambda table: names[table.id], _TEXT, False)),
@@ -185,8 +187,8 @@ class ChangesField(SchemaField):
             }), False))})
         batch_shape = ConvertedShape(lambda batch: (batch.timestamp, [tuple(change) for change in batch.changes]),
                                      shape, False)
-        known = {entity.name: number for number, entity in schema.entities.items()}
-        for number in schema.entities:                       # names of fields have no dot, so these are different
+        known = {entity.name: number for number, entity in schema.entities.items() if entity.attributes}
+        for number in list(known.values()):                     # names of fields have no dot, so these are different
             relation = schema.catalog.relation(number)
             known[f"{schema.catalog.schema_by_id(relation.schema).name}.{relation.name}"] = number
         return _Changes(name, nodes, batch_shape, schema.catalog, frozenset(names), known, arguments.get("tables"),
@@ -200,21 +202,24 @@ def _kind(change: tuple[Any, ...]) -> str:
 
 
 class _RowWriter:
-    """Writes stored rows as JSON, with the names that their columns had in GraphQL at that commit."""
+    """Writes stored rows as JSON, with the names that their columns had in GraphQL at that commit, and without the
+    hidden ones."""
 
     def __init__(self) -> None:
-        self._shapes: dict[int, tuple[Table, JsonShape]] = {}
+        self._shapes: dict[tuple[int, ...], tuple[Table, JsonShape]] = {}
 
     def text(self, table: Table, row: Any) -> str:
         if row is None:
             return "null"
         if table.is_flexible:
-            return json_writer.write(_JSON.shape, {"_id": row[0], **row[1]})[0].decode()
-        known, shape = self._shapes.get(table.id, (None, None))
+            return json_writer.write(_JSON.shape, {"_id": row[0], **({} if row[1] is HIDDEN else row[1])})[0].decode()
+        key = table.id, *(index for index, value in enumerate(row) if value is HIDDEN)
+        known, shape = self._shapes.get(key, (None, None))
         if known is not table or shape is None:
             shape = ObjectShape([(name, index, WHOLE_ROW, shape_of(column.type), True) for index, (name, column)
-                                 in enumerate(zip(column_names(table), table.columns, strict=True))])
-            self._shapes[table.id] = table, shape
+                                 in enumerate(zip(column_names(table), table.columns, strict=True))
+                                 if row[index] is not HIDDEN])
+            self._shapes[key] = table, shape
         return json_writer.write(shape, row)[0].decode()
 
 
@@ -232,11 +237,11 @@ class _Changes(SubscribedField):
     query: None = None
     is_nullable: bool = False
 
-    def stream(self, hub: ChangeHub, parameters: Sequence[Any]) -> ChangeStream:
+    def stream(self, session: Session, parameters: Sequence[Any]) -> ChangeStream:
         tables, since, begin = (parameters[argument.index] if isinstance(argument, Slot) else argument
                                 for argument in (self.tables, self.since, self.begin))
         wanted = self.all if tables is None else frozenset().union(*map(self._tables, tables))
-        changes = ChangeStream(hub, wanted, since)
+        changes = session.changes(wanted, since)
         if begin:
             changes._begin()
         return changes
@@ -246,7 +251,8 @@ class _Changes(SubscribedField):
             raise GraphQLError(f'there is no table with the field "{name}"')
         tables = self.catalog.tables_below(self.known[name])
         if not tables or not tables <= self.all:
-            raise GraphQLError(f'"{name}" reads no table of this database, so its changes cannot be subscribed to')
+            raise GraphQLError(f'"{name}" reads no table of this database whose keys the role may read, so its changes '
+                               "cannot be subscribed to")
         return tables
 
 

@@ -22,8 +22,7 @@ from phantomdb.core.query import plan
 from phantomdb.core.query.values.casts import caster
 from phantomdb.core.query.errors import RowNotWanted
 from phantomdb.core.query.functions.registry import resolve
-from phantomdb.core.tables.layout import TableLayout
-from phantomdb.core.tables.rows import DEFAULT, get_validated
+from phantomdb.core.tables.rows import DEFAULT
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.values import BIGINT, array
 from phantomdb.frontends.graphql.compiler import Compiler, RowSource, Run, Selection
@@ -103,16 +102,18 @@ class MutationWriter:
         self._note(entity, len(rows))
         self._require_room(len(rows))
         before: list[Row | None] = []
+        places = [(item.column, item.path) for key in entity.keys if key.index == index for item in key.attributes]
         for item in rows:
             values = self._with_references(entity, item)
-            key = self._find(entity, writer.layout, index, values)
+            wanted = tuple([values.get(place) for place in places])
+            key = None if None in wanted else writer.holder(index, wanted)
             old = None if key is None else self._run.rows.get(writer.layout, key)
             if key is None or old is None:
                 row = writer.insert(_changed(entity, values)(None))
                 if row is None:
                     raise RowNotWanted(table=entity.table.name)
                 written.append((writer.last_key, row))
-            elif (row := writer.update(key, old, _changed(entity, values)(old))) is not None:
+            elif (row := writer.update(key, old, _changed(entity, _without(values, places))(old))) is not None:
                 written.append((writer.last_key, row))
             elif all(key != earlier for earlier, _ in written):
                 raise RowNotWanted(table=entity.table.name)
@@ -122,17 +123,6 @@ class MutationWriter:
         for item, old, (_, row) in zip(rows, before, written, strict=True):
             self._write_related(entity, item, old, row)
         return written
-
-    def _find(self, entity: Entity, layout: TableLayout, index: int, values: Values) -> bytes | None:
-        """The key of the row with these values of a unique index, or of the primary key."""
-        key = next(key for key in entity.keys if key.index == index)
-        wanted = tuple(values.get((item.column, item.path)) for item in key.attributes)
-        if None in wanted:
-            return None
-        if index == layout.table.id:
-            return layout.keys.encode(wanted)
-        entries = layout.index(index).keys
-        return get_validated(self._run.rows.space, entries.prefix + entries.encode(wanted))
 
     def _require_room(self, count: int) -> None:
         self._row_count += count
@@ -304,6 +294,11 @@ def _link(entity: Entity, row: Row, relation: Relation) -> Values:
             for own, other in zip(relation.attributes, relation.target_attributes, strict=True)}
 
 
+def _without(values: Values, places: Sequence[tuple[int, tuple[str, ...]]]) -> Values:
+    """An upsert does not assign the key by which it has found the row: the role need not be allowed to."""
+    return {place: value for place, value in values.items() if place not in places}
+
+
 def _refer(relation: Relation, values: Values, target: Entity, row: Row | None) -> None:
     """Sets the values of a new row that refer to `row`."""
     for own, other in zip(relation.attributes, relation.target_attributes, strict=True):
@@ -322,7 +317,8 @@ def _value_of(entity: Entity, row: Row, attribute: Attribute) -> Any:
 def _values(entity: Entity, inputs: Mapping[str, Any]) -> Values:
     """The attributes' values in a request, as columns and documents store them."""
     values: Values = {}
-    for name, item in entity.attributes.items():
+    grants = entity.grants
+    for name, item in (entity.attributes if grants is None else {**grants.inserted, **grants.updated}).items():
         if name in inputs:
             value, scalar = inputs[name], scalar_of(item.type).type
             if value is not None and not entity.is_collection:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import signal
-import sys
 import threading
 from pathlib import Path
 
@@ -12,9 +11,6 @@ import httpx
 import pytest
 
 import phantomdb
-
-sys.path.insert(0, str(Path(__file__).parents[1] / "unit"))
-
 from server_tools import serving
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import connect

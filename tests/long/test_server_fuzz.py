@@ -8,9 +8,7 @@ from __future__ import annotations
 
 import json
 import random
-import sys
 from itertools import count
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -20,9 +18,6 @@ from hypothesis import HealthCheck, Phase, given, seed, settings
 from hypothesis.errors import Unsatisfiable
 from schemathesis.generation import GenerationMode
 from schemathesis.specs.openapi.checks import content_type_conformance, response_schema_conformance
-
-sys.path.insert(0, str(Path(__file__).parents[1] / "unit"))
-
 from server_tools import ITEMS, Client, served
 
 pytestmark = pytest.mark.long
