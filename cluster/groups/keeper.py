@@ -13,10 +13,11 @@ from msgspec.structs import replace
 
 from phantomdb.cluster.frames import ReplicaReport, Report
 from phantomdb.cluster.groups import map as maps
-from phantomdb.cluster.groups import placement, steering, stores
+from phantomdb.cluster.groups import placement, steering
 from phantomdb.cluster.groups.folders import Folders, Made
 from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
 from phantomdb.cluster.groups.reports import Reports
+from phantomdb.cluster.groups.stores import GroupStores, bytes_of
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.members import node_of
@@ -42,7 +43,11 @@ class Groups:
     def __init__(self, node: Node, folders: Folders, failed: Callable[[BaseException], object]) -> None:
         self.node, self.folders, self._failed = node, folders, failed
         self.reports = Reports(node)
+        self._stores = GroupStores(lambda: node.log.store)
         self.map = GroupMap()
+        self.undecided: set[int] = set()                     # groups led here whose replicas differ without a majority
+        self.rebuilds = 0
+        self._given_up: set[tuple[int, int]] = set()         # (group, replica)
         self._stored: bytes | None = None
         self._mutex = threading.Lock()                       # guards changes of these two
         self._announced = 0                                  # the newest version of the map that any node has named
@@ -59,7 +64,7 @@ class Groups:
         """Open the replicas that are in the folder: they need neither the map nor the root's leader."""
         self.folders.remove_leftovers()
         for group, made in self.folders.present().items():
-            self._run(group, made, stores.open_store(self.folders.path(group, made.replica), self.node.log.store))
+            self._run(group, made, self._stores.open(self.folders.path(group, made.replica)))
 
     def start(self) -> None:
         self._thread.start()
@@ -73,6 +78,7 @@ class Groups:
     def close(self) -> None:
         for replica in self.held():
             replica.store.close()
+        self._stores.close()
 
     # ---- for any thread --------------------------------------------------------------------------
 
@@ -92,6 +98,12 @@ class Groups:
         """For the root's leader: commit a map that was made from the newest. Raises the errors of map.write()."""
         maps.write(self.node.log.store, changed)
         return self.refresh()
+
+    def give_up(self, replica: LocalReplica) -> None:
+        """Remove a replica whose data is wrong, as if its disk were lost. The others must be a majority."""
+        self.rebuilds += 1
+        self._given_up.add((replica.group, replica.raft.replica))
+        self._is_due.set()
 
     def held(self) -> list[LocalReplica]:
         return [replica for group, replica in self.node.replicas.items() if group != ROOT]
@@ -149,6 +161,7 @@ class Groups:
             self._counted[replica.group] = now, replica.requests, rate
         return ReplicaReport(
             replica.group, raft.replica, False, raft.term, self._bytes.get(replica.group, 0), replica.requests, rate,
+            differs=replica.group in self.undecided,
             members=raft.term_index.members_at(raft.committed) if replica.is_leading else None,
             current=steering.current(raft))
 
@@ -193,9 +206,12 @@ class Groups:
         replica, made = self.replica(group.number), self.folders.made.get(group.number)
         if replica is not None:
             number = replica.raft.replica
-            if not replica.raft.is_gone and (number in group.replicas + group.leaving
-                                             or group.serial < serial_of(replica.raft.members.newest_id)
-                                             or group.serial < serial_of(number)):
+            is_map_old = group.serial < serial_of(max(number, replica.raft.members.newest_id))
+            if (group.number, number) in self._given_up:
+                if replica.raft.leading:                     # or the others would wait for it, as its node answers
+                    replica.call(lambda raft, now: raft.transfer(0, now))
+                    return
+            elif not replica.raft.is_gone and (is_map_old or number in group.replicas + group.leaving):
                 return
             self.node.remove(replica)
             replica.store.close()
@@ -208,7 +224,7 @@ class Groups:
             self._missing = self._missing | {group.number: made}
 
     def _make(self, group: Group, made: Made) -> None:
-        store = stores.open_store(self.folders.prepare(group.number, made.replica), self.node.log.store, create=True)
+        store = self._stores.open(self.folders.prepare(group.number, made.replica), create=True)
         try:
             if made.replica in group.founders:
                 begin_group(StoreLog(store), *group.founders)
@@ -224,7 +240,8 @@ class Groups:
             nonlocal store
             store.close()
             arrival.install(store)
-            store = stores.open_store(store.directory, self.node.log.store)
+            store = self._stores.open(store.directory)
+            self._is_due.set()
             log.info("cluster", extra={"facts": {"node": self.node.number, "group": group,
                                                  "is": "up to date by another node's tables"}})
             return store
@@ -242,13 +259,12 @@ class Groups:
             self._stays_until[group.number] = time.monotonic() + 4 * STAY_S  # commits wait during each attempt
 
     def _look_after_stores(self) -> None:
-        shared = stores.shared_options(self.node.log.store)
-        for replica in self.node.replicas.values():
-            store = replica.store
+        stores = {group: replica.store for group, replica in self.node.replicas.items()}
+        for group, store in stores.items():
             with suppress(PhantomError):                     # it is being replaced
-                self._bytes[replica.group] = stores.bytes_of(store)
-            if stores.shared_options(store) != shared and replica.group != ROOT:
-                store.options = store.options.with_values(shared)
+                self._bytes[group] = bytes_of(store)
+        self._stores.divide({store: self.folders.made[group].trees for group, store in stores.items() if group != ROOT},
+                            {store: self._bytes.get(group, 0) for group, store in stores.items()})
 
     def _mend(self, known: GroupMap) -> None:
         raft, lost = self.node.raft, self.reports.lost()

@@ -4,6 +4,8 @@
     compaction threads   picker.pick -> write_tables -> StoreFiles.change
     log thread           creates spare log segments; runs the periodic sync of durability "interval"
 
+The groups on a node of a cluster share these threads (shared_threads.py).
+
 An error here does not stop the process. It is recorded, and writers receive it as soon as they would have to wait for
 the failing work, so a full disk causes an error and not a hang. The work is retried, so writing resumes by itself once
 there is space.
@@ -34,6 +36,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store_files import StoreFiles
 
 RETRY_S = 0.25                       # between attempts of failed work
+TURN_S = 0.02                        # how long the flush thread waits for another thread's flush
 SEEN_PARTS = 16                      # parts of the retention window: how precisely the age of old versions is known
 IDLE_CHECK_S = 5.0                   # interval for compactions that only time makes useful (expired versions)
 FOLDER_CHECK_MS = 1000               # between checks that the folder is still there
@@ -59,18 +62,23 @@ class Background:
         self.flushed_bytes = self.compacted_bytes = self.flush_count = self.compaction_count = 0
         self.compaction_seconds = 0.0
         self._cancel = Cancel()
-        self._limiter = RateLimiter(self.options.compaction_bytes_per_second)
+        shared = store.shared_threads
+        self._limiter = shared.limiter if shared else RateLimiter(self.options.compaction_bytes_per_second)
         self._values = self.control.value_log()
         self._flush_mutex = threading.Lock()
         self._seen: deque[tuple[float, int]] = deque()           # (time, newest commit at that time); store.mutex
         self._busy: set[int] = set()                             # numbers of tables being compacted; store.mutex
         self._pointers: list[dict[int, bytes]] = [{} for _ in store.tree.partitions]
         self._idle = threading.Condition(store.mutex)            # notified when a compaction ends
-        self._threads = [self._thread("flush", self._flush_loop), self._thread("log", self._log_loop)]
-        self._threads += [self._thread(f"compact-{i}", self._compaction_loop)
-                          for i in range(self.options.compaction_threads)]
+        log_ms = self.options.sync_interval_ms if self.options.durability == "interval" else FOLDER_CHECK_MS
+        self._threads = [] if shared else [
+            self._thread("flush", FLUSH, 60_000), self._thread("log", LOG, log_ms),
+            *(self._thread(f"compact-{i}", COMPACT, round(IDLE_CHECK_S * 1000))
+              for i in range(self.options.compaction_threads))]
         for thread in self._threads:
             thread.start()
+        if shared:
+            shared.add(self)
         self.control.wake_workers(FLUSH | COMPACT | LOG)
 
     @property
@@ -78,8 +86,20 @@ class Background:
         """Those of a node change while it runs."""
         return self.store.options
 
-    def _thread(self, name: str, target: Callable[[], None]) -> threading.Thread:
-        return threading.Thread(target=target, name=f"phantomdb-{name}", daemon=True)
+    def _thread(self, name: str, kind: int, timeout_ms: int) -> threading.Thread:
+        return threading.Thread(target=self._loop, args=(kind, timeout_ms), name=f"phantomdb-{name}", daemon=True)
+
+    def _loop(self, kind: int, timeout_ms: int) -> None:
+        while not self.control.wait_for_work(kind, timeout_ms) & STOP:
+            while self.step(kind):
+                if self._cancel.is_set():
+                    return
+
+    def step(self, kind: int) -> bool:
+        """Does some work of the kind FLUSH, COMPACT or LOG; returns whether there may be more."""
+        if kind == FLUSH:
+            return self._attempt("flush", self._flush_some)
+        return self._attempt("compact", self._compact_some) if kind == COMPACT else self._attempt("log", self._keep_log)
 
     def cancel(self) -> None:
         """Cancels the running compactions, including those of compact_all()."""
@@ -89,6 +109,8 @@ class Background:
         """Ends the threads. A running compaction is cancelled; a running flush completes."""
         self.cancel()
         self.control.wake_workers(STOP)
+        if self.store.shared_threads:
+            self.store.shared_threads.remove(self)
         for thread in self._threads:
             if thread is not threading.current_thread():
                 thread.join()
@@ -118,22 +140,21 @@ class Background:
 
     # ---------------------------------------------------------------- flush
 
-    def _flush_loop(self) -> None:
-        while not self.control.wait_for_work(FLUSH, 60_000) & STOP:
-            while self._attempt("flush", self._flush_some):
-                if self._cancel.is_set():
-                    return
-
     def _flush_some(self) -> bool:
-        did = False
+        did = is_held_up = False
         for partition in range(self.store.manifest.partitions):
-            with self._flush_mutex:
+            if not self._flush_mutex.acquire(timeout=TURN_S):    # cut() may wait long, and other stores must not
+                is_held_up = True
+                break
+            try:
                 did = self._flush_partition(partition) or did
+            finally:
+                self._flush_mutex.release()
         if did:
             self.store.release_log()
             self.store.drop_unused()
             self.control.wake_workers(COMPACT)
-        return did
+        return did or is_held_up
 
     def _flush_partition(self, partition: int) -> bool:
         """Writes all immutable memtables of the partition into one table of level 0."""
@@ -210,12 +231,6 @@ class Background:
 
     # ---------------------------------------------------------------- compaction
 
-    def _compaction_loop(self) -> None:
-        while not self.control.wait_for_work(COMPACT, round(IDLE_CHECK_S * 1000)) & STOP:
-            while self._attempt("compact", self._compact_some):
-                if self._cancel.is_set():
-                    return
-
     def _compact_some(self) -> bool:
         with self.store.mutex:
             job = self._pick()
@@ -232,6 +247,8 @@ class Background:
         snapshots, horizon = self._collectable()
         best: Compaction | None = None
         for partition, levels in enumerate(tree.partitions):
+            if not any(levels):                                  # as most trees of a group
+                continue
             choice = picker.pick(partition, levels, self.options, busy=self._busy, pointers=self._pointers[partition],
                                  collect=collect, horizon_ts=min([horizon, *snapshots]))
             if choice is not None and (best is None or choice.score > best.score):
@@ -346,14 +363,6 @@ class Background:
             self._tell_writers()
 
     # ---------------------------------------------------------------- log
-
-    def _log_loop(self) -> None:
-        interval = self.options.durability == "interval"
-        timeout_ms = self.options.sync_interval_ms if interval else FOLDER_CHECK_MS
-        while not self.control.wait_for_work(LOG, timeout_ms) & STOP:
-            while self._attempt("log", self._keep_log):
-                if self._cancel.is_set():
-                    return
 
     def _keep_log(self) -> bool:
         if self.store.is_lost:                                   # nobody would ever find further commits

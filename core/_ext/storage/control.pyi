@@ -25,6 +25,14 @@ class EngineControl:
         is returned without being cleared."""
     def wake_workers(self, flags: int) -> None:
         """Sets work flags and wakes the threads that wait for them."""
+    def set_work_fd(self, fd: int) -> None:
+        """Sets the eventfd that is signalled when a work flag is set, for threads that serve several engines; -1:
+        none."""
+    def set_budgets(self, cache_bytes: int, memtable_bytes: int, partitions: int, batch_bytes: int) -> None:
+        """Changes the size of the cache; and, unless they are 0, that of new memtables, the number of partitions that
+        need them, and what one commit may write to a partition."""
+    def memtable_data_bytes(self) -> int:
+        """What the entries of all memtables take."""
     def set_back_pressure(self, delay_ns_per_kib: int, stopped: bool) -> None:
         """Delays writers for each KiB that they write; with `stopped`, they wait at the next full memtable."""
     def set_background_failure(self, status: int) -> None:

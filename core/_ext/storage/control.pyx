@@ -73,7 +73,7 @@ cdef class EngineControl:
         cdef uint32_t flags
         with nogil:
             mutex_lock(&engine.work_mutex)
-            if not engine.work & (mask | WORK_STOP):
+            if timeout_ms and not engine.work & (mask | WORK_STOP):
                 condition_wait_ms(&engine.work_condition, &engine.work_mutex, timeout_ms)
             flags = engine.work & (mask | WORK_STOP)
             engine.work &= ~(mask & ~<uint32_t> WORK_STOP)
@@ -85,6 +85,45 @@ cdef class EngineControl:
         cdef Engine engine = self.engine
         with nogil:
             engine.wake(flags)
+
+    def set_work_fd(self, int fd):
+        """Sets the eventfd that is signalled when a work flag is set, for threads that serve several engines; -1:
+        none."""
+        cdef Engine engine = self.engine
+        with nogil:
+            mutex_lock(&engine.work_mutex)
+            engine.work_fd = fd
+            mutex_unlock(&engine.work_mutex)
+
+    def set_budgets(self, uint64_t cache_bytes, uint64_t memtable_bytes, uint32_t partitions, uint64_t batch_bytes):
+        """Changes the size of the cache; and, unless they are 0, that of new memtables, the number of partitions that
+        need them, and what one commit may write to a partition."""
+        cdef Engine engine = self.engine
+        with nogil:
+            mutex_lock(&engine.commit_mutex)
+            if engine.check_usable() == 0:
+                engine.cache_bytes = cache_bytes
+                engine.memtable_bytes = memtable_bytes or engine.memtable_bytes
+                engine.used_partition_count = partitions or engine.used_partition_count
+                engine.batch_bytes_max = batch_bytes or engine.batch_bytes_max
+                engine._lend_unused_memory()
+            mutex_unlock(&engine.commit_mutex)
+
+    def memtable_data_bytes(self):
+        """What the entries of all memtables take."""
+        cdef Engine engine = self.engine
+        cdef uint64_t total = 0
+        cdef uint32_t i, j
+        cdef Memtable *memtable
+        with nogil:
+            mutex_lock(&engine.commit_mutex)
+            for i in range(engine.partition_count):
+                for j in range(engine.view.partitions[i].memtable_count):
+                    memtable = engine.view.partitions[i].memtables[j]
+                    if memtable.entry_count:
+                        total += load_u64(&memtable.used) - (<uint64_t> memtable.head << 3)
+            mutex_unlock(&engine.commit_mutex)
+        return total
 
     def set_back_pressure(self, uint64_t delay_ns_per_kib, bint stopped):
         """Delays writers for each KiB that they write; with `stopped`, they wait at the next full memtable."""

@@ -14,6 +14,7 @@ cimport cython
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stdlib cimport calloc, free, malloc, realloc
 from libc.string cimport memcpy
+from posix.unistd cimport write
 
 from .batch cimport Operation, operation_get
 from .block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
@@ -168,7 +169,10 @@ cdef class Engine:
             sub_u32(&self.value_writers[turn - 1], 1)
 
     cdef void wake(self, uint32_t flags) noexcept nogil:
+        cdef uint64_t one = 1
         mutex_lock(&self.work_mutex)
+        if self.work_fd >= 0 and flags & ~self.work:
+            write(self.work_fd, &one, sizeof(one))
         self.work |= flags
         condition_broadcast(&self.work_condition)
         mutex_unlock(&self.work_mutex)
@@ -184,12 +188,15 @@ cdef class Engine:
 
     cdef void _lend_unused_memory(self) noexcept nogil:
         """Commit lock held. Lends the unused part of the memtables' budget to the cache."""
-        cdef uint64_t unused = self.memtable_bytes * MAX_MEMTABLES * self.partition_count
+        cdef uint64_t unused = self.memtable_bytes * MAX_MEMTABLES * self.used_partition_count
         cdef uint64_t capacity
         cdef uint32_t i, j
         if self.cache_bytes == 0:                           # the cache is disabled
             return
         for i in range(self.partition_count):
+            if self.used_partition_count < self.partition_count and not (
+                    self.view.partitions[i].memtable_count > 1 or self.view.partitions[i].memtables[0].entry_count):
+                continue                                    # an empty memtable of a group takes no memory
             for j in range(self.view.partitions[i].memtable_count):
                 capacity = self.view.partitions[i].memtables[j].capacity
                 unused -= min(capacity, unused)             # recovery may make larger ones
@@ -217,7 +224,7 @@ cdef class Engine:
         """Commit lock held. 0: the active memtable has room. BUSY: the caller must retry; it has waited, if allowed."""
         cdef Partition *partition = &self.view.partitions[partition_index]
         cdef Memtable *active = partition.memtables[0]
-        cdef uint64_t capacity = self.memtable_bytes, total_bytes, began
+        cdef uint64_t capacity = self.memtable_bytes, total_bytes, bytes_max, began
         cdef uint32_t i
         cdef int status
         if active.used + bytes_needed <= active.capacity:
@@ -231,12 +238,13 @@ cdef class Engine:
         if bytes_needed > capacity - capacity // 8:         # the transaction needs an oversized memtable
             capacity = bytes_needed + bytes_needed // 7 + MEMTABLE_MIN_CAPACITY
         total_bytes = capacity
+        bytes_max = max(MAX_MEMTABLES * self.memtable_bytes, capacity + self.memtable_bytes)
         for i in range(partition.memtable_count):
             total_bytes += partition.memtables[i].capacity
-        if total_bytes > MAX_MEMTABLES * self.memtable_bytes and partition.memtable_count == 1:
+        if total_bytes > bytes_max and partition.memtable_count == 1:
             status = self._rotate(partition_index, self.memtable_bytes)  # the active one is oversized: flush it
             return status if status < 0 else BUSY
-        if total_bytes > MAX_MEMTABLES * self.memtable_bytes or load_u32(&self.stopped):
+        if total_bytes > bytes_max or load_u32(&self.stopped):
             if self.background_status < 0:                  # an error now is better than waiting for ever
                 return fail(self.background_status, "writes are blocked by a failing flush", NULL,
                             <uint64_t> NO_OFFSET)
