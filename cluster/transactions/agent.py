@@ -15,6 +15,7 @@ from phantomdb.cluster.transactions.serving import Serving
 from phantomdb.cluster.transactions.sweeping import Sweeping
 from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.cluster.transactions.ticks import Ticks
+from phantomdb.cluster.transactions.watching import Watching
 
 
 class Agent:
@@ -34,6 +35,7 @@ class Agent:
         self.recovery = Recovery(tasks, requests, leaders, serving)
         self.horizons = Horizons(host, tasks, requests, leaders, leaderships, ticks)
         self.sweeping = Sweeping(host, tasks, leaders, serving, self.horizons)
+        self.watching = Watching(host, tasks, requests, leaders, leaderships, ticks)
 
     def tick(self, there: set[int]) -> None:
         self.requests.tick(there)
@@ -42,6 +44,7 @@ class Agent:
         """Afterwards replicas may be due again."""
         self.leaderships.turn()
         self.ticks.turn()
+        self.watching.turn()
         self.tasks.run()
         while self.requests.flush():
             self.tasks.run()

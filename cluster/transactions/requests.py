@@ -213,7 +213,8 @@ class Requests:
     @property
     def is_waiting(self) -> bool:
         """Whether the next tick may have something to send, or to give up."""
-        return any(peer.unsent or peer.waiting for peer in self._peers.values())
+        return any(peer.unsent or any(deadline < inf for _, _, deadline in peer.waiting.values())
+                   for peer in self._peers.values())
 
     def tick(self, there: set[int]) -> None:
         lost, self.there, now = self.there - there, there, self._tasks.now()

@@ -71,6 +71,9 @@ class ClusterRouter:
         except (NotNow, NotLeader, DatabaseClosed):
             return None
 
+    def watch(self, after: int, changed: threading.Event) -> None:
+        self._transactions.submit(self._transactions.agent.watching.watch(after, changed))
+
     def settle(self, work: Work) -> int:
         return self._wait(self._coordinator.settle(work))
 

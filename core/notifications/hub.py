@@ -14,7 +14,7 @@ from phantomdb.core.storage.feed import WAIT_MS, open_feed
 from phantomdb.core.tables.subscription import Subscription
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.feed import FeedCursor
+    from phantomdb.core.storage.feed import Feed
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.storage.store import LocalStore
 
@@ -24,7 +24,7 @@ _ENTRY_BYTES = 200                       # of a notification in memory, beside i
 Commit = list[tuple[str, Notification]]                      # with the name of its database
 
 
-def _commits(cursor: FeedCursor) -> Iterator[Commit]:
+def _commits(cursor: Feed) -> Iterator[Commit]:
     """Those that are there now."""
     while (batch := cursor.next_batch()) is not None:
         yield messages.read(batch[0], [key for key, _, _ in batch[1]])
@@ -63,7 +63,7 @@ class Hub:
         with self._told:
             self._told.wait_for(lambda: self._told_ts >= until_ts or self._runner is None)
 
-    def _run(self, cursor: FeedCursor) -> None:
+    def _run(self, cursor: Feed) -> None:
         try:
             with closing(cursor):
                 while self._tell(cursor):
@@ -75,7 +75,7 @@ class Hub:
             for listener in listeners:
                 listener._fail(error)
 
-    def _tell(self, cursor: FeedCursor) -> bool:
+    def _tell(self, cursor: Feed) -> bool:
         """Hands out what has been committed. False: nobody listens any more."""
         now_ts = self.store.engine.visible_timestamp
         for commit in _commits(cursor):

@@ -196,7 +196,7 @@ class LiveResult:
         """(the current rows, the update for a subscriber that has `before`). The update is None if nothing changed."""
         with self._running:
             if self._rows is None or self._is_due or self._outdated_ts > self._seen_ts or (
-                    before is None and self._seen_ts < self.session.engine.store.engine.visible_timestamp):
+                    before is None and self._seen_ts < self.session.engine.store.now()):
                 try:                                         # a first result has all that is committed
                     self._renew()
                 except PhantomError as error:
@@ -243,7 +243,7 @@ class LiveResult:
                 self._watch(bound)                           # the values before its parameters may be of the time
             if not self._is_registered:
                 self._register()
-            self._seen_ts = session.engine.store.engine.visible_timestamp    # a commit after it may be in the result
+            self._seen_ts = session.engine.store.now()                       # a commit after it may be in the result
             try:                                                             # already: then a run finds nothing new
                 if self._dependencies.has_links:
                     self._follow_links(bound)

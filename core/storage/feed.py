@@ -3,7 +3,8 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, NamedTuple
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from phantomdb.core._ext.storage.feed import FeedCursor
 
@@ -11,6 +12,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
 MOST_BATCH_BYTES = 2 << 30           # of one commit, in memory: five million small rows
+ROWS_PREFIX = 0x74                   # the only keyspace with a feed whose keys may lie in groups
 WAIT_MS = 200                        # longest wait without the GIL, so that Ctrl-C takes effect
 
 
@@ -29,24 +31,52 @@ class Batch(NamedTuple):
     changes: tuple[Change, ...]
 
 
+class Feed(Protocol):
+    """FeedCursor, or on a node of a cluster the SpreadFeed. For one thread at a time."""
+
+    @property
+    def position_ts(self) -> int:
+        """All batches up to here were returned."""
+
+    def next_batch(self) -> tuple[int, list[tuple[bytes, bytes | None, bytes | None]]] | None:
+        """None: all up to any snapshot that was taken before the call were returned."""
+
+    def wait(self, timeout_ms: int) -> None:
+        """Until there may be another batch, or the time is up."""
+
+    def hurry(self) -> None:
+        """Any thread: makes wait() return if this node has a snapshot beyond the position."""
+
+    def close(self) -> None: ...
+
+
 def watch(store: LocalStore, prefix: int, from_ts: int | None, timeout_s: float | None) -> Iterator[Batch]:
     """Batches after `from_ts` (None: after now) in commit order; see Database.watch. The feed is complete from this
     call on, not only from the first next()."""
     return batches_of(open_feed(store, prefix, from_ts), timeout_s)
 
 
-def open_feed(store: LocalStore, prefix: int, from_ts: int | None, most_batch_bytes: int | None = None) -> FeedCursor:
+def open_feed(store: LocalStore, prefix: int, from_ts: int | None, most_batch_bytes: int | None = None) -> Feed:
     """A cursor before the first batch after `from_ts`, with the same meaning as in watch()."""
     store.check_usable()
+    most_batch_bytes = most_batch_bytes or MOST_BATCH_BYTES
+    open_own = partial(_own_cursor, store, prefix, from_ts, most_batch_bytes)
+    if prefix != ROWS_PREFIX or (store.replica is None and store.engine.routing is None):
+        return open_own()
+    from phantomdb.core.storage.spread.feed import SpreadFeed
+    return SpreadFeed(store, from_ts, most_batch_bytes, open_own)
+
+
+def _own_cursor(store: LocalStore, prefix: int, from_ts: int | None, most_batch_bytes: int) -> FeedCursor:
     while True:
         complete_from_ts = store.log_complete_from_ts
-        cursor = FeedCursor(store.engine, prefix, from_ts, complete_from_ts, most_batch_bytes or MOST_BATCH_BYTES)
+        cursor = FeedCursor(store.engine, prefix, from_ts, complete_from_ts, most_batch_bytes)
         if store.log_complete_from_ts == complete_from_ts:       # else needed segments may be gone
             return cursor
         cursor.close()
 
 
-def batches_of(cursor: FeedCursor, timeout_s: float | None) -> Iterator[Batch]:
+def batches_of(cursor: Feed, timeout_s: float | None) -> Iterator[Batch]:
     """Yields the cursor's batches and waits for more; closes the cursor at the end."""
     try:
         last = time.monotonic()

@@ -76,6 +76,7 @@ class ChangeHub:
         self._catalog_keys = KeySpace(tables.store.engine, CATALOG_PREFIX)
         self._version: bytes | None = None                   # the catalog's version that streams with definitions know
         self._runner: threading.Thread | None = None         # the thread that reads for the current subscribers
+        self._hurry: Callable[[], object] = lambda: None     # ends that thread's wait
         self._is_closed = False
 
     # ---------------------------------------------------------------- subscribers
@@ -145,9 +146,10 @@ class ChangeHub:
 
     def settle(self) -> None:
         """Waits until subscribers know of everything committed so far."""
+        until_ts = self.tables.store.now()
         with self._notified:
-            until_ts = self.tables.store.engine.visible_timestamp
             if self._runner is not None and self._notified_ts < until_ts:
+                self._hurry()
                 self._notified.wait_for(lambda: self._notified_ts >= until_ts or self._runner is None)
 
     def close(self) -> None:
@@ -162,7 +164,7 @@ class ChangeHub:
         try:
             while self._has_subscribers():
                 try:
-                    now_ts = self.tables.store.engine.visible_timestamp
+                    now_ts, self._hurry = self.tables.store.now(), reader.hurry
                     batch = reader.next()
                     if batch is not None:
                         self._publish(reader, batch)
@@ -259,7 +261,7 @@ class _Reader:
 
     def __init__(self, tables: TableStore) -> None:
         self._cursor = open_feed(tables.store, ROWS_PREFIX, None)
-        self.position_ts: int = self._cursor.position_ts
+        self.position_ts, self.hurry = self._cursor.position_ts, self._cursor.hurry
         self._decoder = RowDecoder(tables, (), True, self.position_ts)
 
     def next(self) -> Batch | None:
@@ -394,7 +396,7 @@ class ChangeStream(Subscription[RowBatch]):
         queued_after_ts = hub.add_stream(self)
         with self._mutex:
             self._queued_after_ts = max(self._queued_after_ts, queued_after_ts)
-        newest_ts = hub.tables.store.engine.visible_timestamp
+        newest_ts = hub.tables.store.now()
         self._token = newest_ts if since is None else since
         try:
             if self._token > newest_ts:                      # from a commit lost in a crash, or from another database

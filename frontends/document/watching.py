@@ -233,7 +233,7 @@ def difference(old: Document, new: Document) -> Document:
 
 def now(engine: QueryEngine) -> Timestamp:
     """The newest visible commit, for `start_at_operation_time`."""
-    return _cluster_time(engine.store.engine.visible_timestamp)
+    return _cluster_time(engine.store.now())
 
 
 def _cluster_time(timestamp: int) -> Timestamp:

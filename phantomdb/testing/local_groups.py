@@ -14,12 +14,13 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import TypeVar
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.spread.state import ROOM, keep_versions, oldest_snapshot
-from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.storage.spread.participant import Participant
 from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, TREE_COUNT, MustWait, NeedsTick, Work
 from phantomdb.core.storage.spread.routing import attach
@@ -30,6 +31,7 @@ FOLDER = "groups"
 NO_BOUND = 1 << 63
 WAIT_S = 120.0
 PAUSE_S = 0.0002
+WATCH_S = 0.005
 
 
 class LocalGroups:
@@ -110,6 +112,18 @@ class LocalGroups:
         self.requests["trip"] += 1
         return [self._ask("read", group, partial(Participant.read, request=request, may_block=True))
                 for group, request in requests]
+
+    def watch(self, after: int, changed: threading.Event) -> None:
+        def look() -> None:
+            with suppress(PhantomError):                     # the database is closed
+                while not any(participant.last > after for participant in self.participants.values()):
+                    self._root.check()
+                    if changed.wait(WATCH_S):
+                        return
+                self._tick()
+            changed.set()
+
+        threading.Thread(target=look, name="phantomdb-watch", daemon=True).start()
 
     def settle(self, work: Work) -> int:
         outcomes = (self._ask("settle", group, partial(Participant.settle, data=part, may_block=True))

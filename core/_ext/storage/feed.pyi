@@ -20,6 +20,8 @@ class FeedCursor:
         """Commit timestamp up to which batches were read; for a new feed, its start."""
     def next_batch(self) -> tuple[int, list[_Change]] | None:
         """(timestamp, [(key, value or None, stop or None), ...]), or None when there is none yet."""
+    def hurry(self) -> None:
+        """Does nothing: wait() notices a newer snapshot of this engine by itself."""
     def wait(self, timeout_ms: int) -> None:
         """Waits until a batch newer than the last one may be available, or until the timeout."""
     def close(self) -> None:

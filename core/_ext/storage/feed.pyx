@@ -351,6 +351,9 @@ cdef class FeedCursor:
                 log_unpin(self.engine.log, self.pinned_segment)
                 self.pinned_segment = segment
 
+    def hurry(self):
+        """Does nothing: wait() notices a newer snapshot of this engine by itself."""
+
     def wait(self, uint64_t timeout_ms):
         """Waits until a batch newer than the last one may be available, or until the timeout."""
         cdef uint64_t deadline = monotonic_ns() + timeout_ms * 1000000

@@ -12,12 +12,12 @@ import threading
 from bisect import bisect_right
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.feed import FeedCursor
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX, id_prefix, id_range
 from phantomdb.core.errors import PhantomError
 
 if TYPE_CHECKING:
+    from phantomdb.core.storage.feed import Feed
     from phantomdb.core.storage.store import LocalStore
 
 COMMIT_BYTES = 128 << 20             # the memory for one commit from the feed; a larger one interrupts it
@@ -46,7 +46,7 @@ class ChangedKeys:
         self._store, self._rows = store, KeySpace(store.engine, ROWS_PREFIX)
         self._lock = threading.Lock()
         self._tables: dict[bytes, _TableChanges] = {}        # by the prefix of their keys
-        self._feed: FeedCursor | None = None
+        self._feed: Feed | None = None
         self._snapshot: Snapshot | None = None               # keeps the engine able to tell what changed after it
         self.unused = 0                                      # changes that the feed has handed over since a query came
 
@@ -130,7 +130,6 @@ class ChangedKeys:
         now = snapshot.timestamp
         if self._feed is not None:
             try:
-                self._exclude_spread_tables(now)
                 now = self._read_feed(self._feed, now)
             except BaseException as error:
                 self._close_feed()
@@ -154,18 +153,7 @@ class ChangedKeys:
             self._store.check_usable()
             return True
 
-    def _exclude_spread_tables(self, now: int) -> None:
-        """A cursor over this store's own log has no changes of rows that lie in groups, and has those of a large
-        transaction later than their timestamp."""
-        if self._store.engine.has_rules and isinstance(self._feed, FeedCursor):
-            from phantomdb.core.storage.spread.rules import Rules
-            rules = Rules(self._store.engine)
-            for prefix, changes in self._tables.items():
-                start, stop = (bytes((ROWS_PREFIX,)) + bound for bound in changes.range)
-                changes.is_fed = (changes.is_fed and not rules.changed_since(changes.until, start, stop)
-                                  and rules.of(int.from_bytes(prefix), now) is None)
-
-    def _read_feed(self, feed: FeedCursor, now: int) -> int:
+    def _read_feed(self, feed: Feed, now: int) -> int:
         """Records the commits up to `now` at least, and returns how far it came."""
         tables, timestamp = self._tables, 0
         while timestamp < now and (batch := feed.next_batch()) is not None:

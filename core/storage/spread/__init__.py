@@ -3,5 +3,5 @@
     coordinator   root engine --> routing.py --> rules.py, pages.py, commits.py --> Router
     participant   Router --> participant.py --> the engine of a group, or of the root
 
-messages.py has the bytes that go between them.
+A change feed (feed.py) merges the changes of all stores (changes.py). messages.py has the bytes that go between them.
 """

@@ -12,12 +12,15 @@ import struct
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from phantomdb.core._ext.spread.batches import decode, encode, encode_range, spans
 from phantomdb.core._ext.spread.leading import Checks, Holding, LeadingEngine
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableConflict
 from phantomdb.core.storage.spread import rules
+from phantomdb.core.storage.spread.changes import Changes
 from phantomdb.core.storage.spread.messages import (
     BY_RANGES, HAS_CLAIMS, IS_BLIND, LOCKS_READS, VALIDATES_WRITES, Part, Read, decode_many, decode_part,
     decode_request, encode_page, join,
@@ -68,6 +71,7 @@ class Participant:
         self._leading = leading = LeadingEngine(store.engine, group)
         self._slot = -1 if group == ROOT else group * SLOTS_PER_TREE | 1
         self._holdings: dict[int, Holding] = {}              # of transactions at "read committed"
+        self._changes = Changes(store)
         self.adopt, self.reserve_room = leading.adopt, leading.reserve_room
         leading.adopt(tick)
         self._find_prepared()
@@ -110,7 +114,9 @@ class Participant:
             raise InvalidArgument("malformed request for rows")
         if kind == Read.CHANGED:
             return b"\1" * self._has_changed(batch, start, stop, snapshot, number)
-        if (number > QUICK_ROWS or kind == Read.CHANGES) and not may_block:
+        if kind == Read.CHANGES:
+            return self._changes_between(batch, start[0], number, snapshot, may_block)
+        if number > QUICK_ROWS and not may_block:
             raise WouldBlock
         leading.close_past(batch, snapshot)
         return encode_page(*leading.page(start, stop, kind == Read.PAGE_BACKWARDS, snapshot, trees, number, PAGE_BYTES))
@@ -125,6 +131,15 @@ class Participant:
             answers.append(self.read(request, may_block))
             size += len(answers[-1])
         return join(answers)
+
+    def _changes_between(self, batch: bytes, prefix: int, after: int, until: int, may_block: bool) -> bytes:
+        self._leading.close_past(batch, until)
+        if (last := self.last) > after and not may_block:
+            raise WouldBlock
+        page = self._changes.between(prefix, after, until, last)
+        if last > after:
+            self._leading.close_past(b"", until)             # the term has lasted, so the log was not cut
+        return msgspec.msgpack.encode(page)
 
     def _has_changed(self, batch: bytes, start: bytes, stop: bytes, snapshot: int, since: int) -> bool:
         try:
@@ -320,6 +335,11 @@ class Participant:
                     anchor, Holding(self.engine, 0, True, not part.holder), stamp)
             prepared.pieces.append(int.from_bytes(number, "big"))
             self._leading.hold(prepared.holding, _claimed(part), stamp)
+
+
+def prepared_stamps(rows: Iterable[tuple[bytes, bytes]]) -> list[int]:
+    """Prepared.stamp of each transaction in a scan of the keyspace PREPARED."""
+    return [_HEADER.unpack_from(value)[0] for key, value in rows if len(key) == 1 + key[0]]
 
 
 def _prepared_key(transaction: bytes) -> bytes:

@@ -1,6 +1,7 @@
 """What the storage needs of a cluster to spread tables: cluster/transactions/ provides it, and phantomdb/testing/."""
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final, Protocol, TypeVar
 
@@ -48,6 +49,10 @@ class Router(Protocol):
     def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
         """What Participant.read() answers to each (group or ROOT, request) at its leader, under its lease. All are
         asked at once."""
+
+    def watch(self, after: int, changed: threading.Event) -> None:
+        """Sets `changed` when any group, or the root, has an entry after this timestamp and now() has passed it; or
+        earlier. Setting it ends the watch. It neither blocks nor raises."""
 
     def settle(self, work: Work) -> int:
         """Participant.settle() for each part, in ascending order of groups; the first result that is not 0, or 0."""

@@ -1,0 +1,15 @@
+"""What one store has itself, whatever lies in other groups: its changes, by its log, and its rows."""
+from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.scan import Scan
+
+def own_rows(engine: Engine, prefix: int, start: bytes, snapshot: int) -> Scan:
+    """(key, value) of a keyspace from `start` on, at a snapshot that the caller keeps open."""
+
+def logged_changes(engine: Engine, prefix: int, after: int, until: int, last: int, place: tuple[int, int],
+                   page_bytes: int, batch_bytes_max: int,
+                   ) -> tuple[int, list[tuple[int, list[tuple[bytes, bytes | None, bytes | None]]]], tuple[int, int]]:
+    """The versions of a keyspace in (after, until] that the entries up to `last` have, late ones at their own time.
+
+    Returns (the timestamp up to which they are complete, which is `until` unless they exceed `page_bytes`; the batches
+    as FeedCursor gives them; the place in the log from which to go on). `place`: such a one for `after` or an earlier
+    timestamp, or (0, 0). OverflowError: a batch exceeds `batch_bytes_max`."""
