@@ -40,7 +40,7 @@ class ReplicaReport(Struct, frozen=True, array_like=True):
     bytes: Number = 0                # of tables, values and memtables
     requests: Number = 0             # served since the node started
     requests_per_s: float = 0.0
-    differs: bool = False            # its data is not the others', and is being replaced
+    differs: bool = False            # only from the leader: the replicas' data differs, and none has a majority
     members: Members | None = None   # only from the leader: the committed ones
     current: tuple[Number, ...] = () # only from the leader: the replicas that take its new entries, itself included
 

@@ -1,22 +1,31 @@
 """Recovery after a majority is lost for good: a surviving node starts a new cluster as its only member.
 
 It runs offline, in the folder of a stopped server. Commits that had not reached this node are lost. The new cluster has
-its own name and keys, so the old nodes cannot rejoin it.
+its own name and keys, so the old nodes cannot rejoin it. Groups of spread tables may also lose their
+majority while the root keeps its own: groups/recovery.py.
 """
 from __future__ import annotations
 
 import os
-from contextlib import closing
+from collections.abc import Collection, Sequence
+from contextlib import ExitStack, closing
 from typing import TYPE_CHECKING
 
-from msgspec import Struct
+from msgspec import Struct, field
+from msgspec.structs import replace
 
 from phantomdb.cluster import identity as identities
+from phantomdb.cluster.groups import map as maps
+from phantomdb.cluster.groups import recovery as groups
+from phantomdb.cluster.groups.folders import Folders
+from phantomdb.cluster.groups.map import Group, GroupMap
+from phantomdb.cluster.groups.recovery import Found
 from phantomdb.cluster.log import State
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.options import Options
+from phantomdb.core.storage.read_only import ReadOnlyStore
 from phantomdb.core.storage.store import LocalStore
 
 if TYPE_CHECKING:
@@ -31,36 +40,82 @@ class Survivor(Struct, frozen=True):
     others: tuple[int, ...]              # the members of its cluster
     term: int                            # of its newest entry
     entry: int                           # a commit's timestamp
+    groups: dict[int, Found] = field(default_factory=dict)
+    is_alone: bool = False               # after recover(): it is a cluster of its own
 
 
 def look(directory: str) -> Survivor:
     """Raises InvalidArgument if this is not a node's folder, and DatabaseLocked if its server is running."""
     identity = _identity(directory)
     with closing(_opened(directory)) as store:
-        return _survivor(identity, StoreLog(store))
+        found = groups.found_in([Folders(directory, identity.owner)])
+        return replace(_survivor(identity, StoreLog(store)), groups=found)
 
 
-def recover(directory: str, without: set[int]) -> Survivor:
-    """Continue without the other nodes, all of which `without` must name. Raises the errors of look()."""
+def recover(directory: str, without: set[int], others: Sequence[str] = (), empty: Collection[int] = ()) -> Survivor:
+    """Continue without these nodes. If the rest is a majority, only groups change; else `without` must name all other
+    nodes. `others`: folders of stopped nodes whose groups may be taken. `empty`: groups that may begin without rows.
+    The result has the groups that were taken over. Raises the errors of look()."""
     identity = _identity(directory)
-    with closing(_opened(directory)) as store:
+    # Opened for reading, the store shows all its entries, also those that it does not know to be committed.
+    with closing(ReadOnlyStore(directory, Options())) as reader:
+        known = maps.decode(maps.stored(reader))
+    with closing(_opened(directory)) as store, ExitStack() as locks:
         log = StoreLog(store)
-        survivor = _survivor(identity, log)
-        if without != {*survivor.others}:
+        survivor, members = _survivor(identity, log), log.sections()[-1].members
+        is_alone = without >= {*survivor.others} if known.groups else without == {*survivor.others}
+        if identity.replica in without or not (is_alone or (known.groups and members.has_majority(
+                {*members.all} - without))):
             raise InvalidArgument("--without has to name all other nodes, and no more: "
                                   + ",".join(map(str, survivor.others)))
-        # This comes first: from here on the lost nodes are locked out, even if a later step fails.
-        identity.cluster = os.urandom(16).hex()
-        identity.keys, identity.renewed = identity.keys and identities.new_keys(), None
-        identity.locations = {identity.replica: identity.locations[identity.replica]}
-        identity.differs = False                             # its data is all that is left
-        identity.write(directory)
-        term, members = log.state().term + 1, log.sections()[-1].members
-        log.save(State(term, identity.replica))
-        log.lead(term, Members((identity.replica,), newest_id=members.newest_id, format=members.format))
-        log.follow()
-        log.sync()
-        return survivor
+        folders = [Folders(directory, identity.owner)]
+        for other in others:
+            locks.enter_context(closing(_opened(other)))
+            if (its := _identity(other)).cluster != identity.cluster:
+                raise InvalidArgument(f"{other} belongs to another cluster")
+            folders.append(Folders(other, its.owner))
+        found = groups.found_in(folders)
+        due = _groups_due(known, found, without, empty, is_alone)
+        for group in due:                                    # first: a second attempt still accepts `others`
+            groups.take_over(folders[0], identity.replica, group, found.get(group.number))
+        if is_alone:
+            _go_on_alone(directory, identity, log)
+        taken = groups.found_in(folders[:1])
+        return replace(survivor, is_alone=is_alone, groups={group.number: taken[group.number] for group in due})
+
+
+def _groups_due(known: GroupMap, found: dict[int, Found], without: set[int], empty: Collection[int], is_alone: bool
+                ) -> list[Group]:
+    """The groups to take over. While the root goes on, one that is not at hand is left to another survivor."""
+    stopped = [group for group in known.groups
+               if is_alone or not groups.has_majority(group, found.get(group.number), without)]
+    missing = [group for group in stopped if group.number not in found]
+    if wrong := {*empty} - {group.number for group in missing}:
+        raise InvalidArgument(f"--empty is for groups that have lost their majority, and are in none of these folders; "
+                              f"not for group {min(wrong)}")
+    due = [group for group in stopped if group.number in found or group.number in empty]
+    if (is_alone or not due) and len(due) < len(stopped):
+        places = "; ".join(f"group {group.number} was on nodes {', '.join(map(str, group.nodes))}"
+                           for group in missing if group.number not in empty)
+        raise InvalidArgument(f"rows of spread tables are not in this folder: {places}. Name folders of these nodes "
+                              "with --with. If none is left, restore a backup, or give the rows up with --empty")
+    if not due and not is_alone:
+        raise InvalidArgument("a majority is left, also in each group: phantomdb cluster remove is all that it takes")
+    return due
+
+
+def _go_on_alone(directory: str, identity: Identity, log: StoreLog) -> None:
+    # This comes first: from here on the lost nodes are locked out, even if a later step fails.
+    identity.cluster = os.urandom(16).hex()
+    identity.keys, identity.renewed = identity.keys and identities.new_keys(), None
+    identity.locations = {identity.replica: identity.locations[identity.replica]}
+    identity.differs = False                                 # its data is all that is left
+    identity.write(directory)
+    term, members = log.state().term + 1, log.sections()[-1].members
+    log.save(State(term, identity.replica))
+    log.lead(term, Members((identity.replica,), newest_id=members.newest_id, format=members.format))
+    log.follow()
+    log.sync()
 
 
 def _identity(directory: str) -> Identity:

@@ -18,7 +18,7 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.storage import picker, stored_options
 from phantomdb.core.storage.background import Background
-from phantomdb.core.errors import (ClockWasAhead, PhantomError)
+from phantomdb.core.errors import ClockWasAhead, NodeFolder, PhantomError
 from phantomdb.core.options import STORED, Options, StoredValue
 from phantomdb.core.storage.file_names import COLUMN_COPIES, OPTIONS
 from phantomdb.core.storage.stored_options import StoredOptions
@@ -60,6 +60,9 @@ class LocalStore(StoreFiles):
             self.replica = replicate(self)
         elif self.tree.log_start is not None:                    # the database leaves its cluster
             from phantomdb.core.storage.replacement import remove_copies
+            if self.engine.has_rules and not options.read_only:
+                raise NodeFolder("this folder has only a share of its cluster's spread tables, and cannot leave it: "
+                                 "put the file NODE back, and make a backup of the running cluster", path=self.home)
             self.manifest.leave()
             remove_copies(self.file_system, self.directory)
         self.background = Background(self)

@@ -101,7 +101,9 @@ def compact(directory: Directory) -> None:
 @app.command()
 def restore(
     backup: Annotated[Path, typer.Argument(metavar="BACKUP", help="The folder of a backup.", file_okay=False)],
-    directory: Annotated[Path, typer.Argument(metavar="DIR", help="A new folder for the database.")],
+    target: Annotated[str, typer.Argument(
+        metavar="DIR|URL", help="A new folder for the database; or a node of a new cluster, which reads BACKUP on its "
+        "own machine.")],
     moment: Annotated[str | None, typer.Option(
         "--at", metavar="TIME", help="Restore as of this time, within retention_s before the backup: "
         "2026-12-24T18:30:00 (UTC).",
@@ -109,7 +111,10 @@ def restore(
 ) -> None:
     """Create a database from a backup, which stays unchanged. DIR is never overwritten."""
     from phantomdb.cli import maintenance
-    maintenance.restore(backup, directory, moment)
+    if "://" in target:
+        maintenance.restore_into_cluster(backup, target, moment)
+    else:
+        maintenance.restore(backup, Path(target), moment)
 
 
 Target = Annotated[str, typer.Argument(

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -20,6 +21,7 @@ PROBLEMS = {
     "disagrees": "is among nodes whose data differs, and none has a majority: see phantomdb cluster verify"}
 REPLICA_MARKS = {"leader": "leads", "follower": "holds", "joining": "joins", "leaving": "leaves"}
 REPLICA_PROBLEMS = {"silent": "silent", "catching_up": "catches up", "lost": "lost", "differs": "differs"}
+OTHER = "something else"
 PATIENCE_S = 60.0                        # for a leader, while tables are spread
 
 
@@ -162,18 +164,26 @@ def transfer(url: Url, node: Annotated[int | None, typer.Argument(
 def verify(url: Url) -> None:
     """Read all data of every node, as of one moment, and report whether they agree."""
     from phantomdb.cli.output import print_table
-    from phantomdb.client.cluster import compared
+    from phantomdb.client.cluster import compared, compared_groups
 
-    digests = compared(url)
-    answers = [digest for digest in digests.values() if digest]
-    usual = max(answers, key=answers.count)
-    print_table("", ["node", "has"], [
-        [str(node), "?" if digest is None else "the same" if digest == usual else "something else"]
-        for node, digest in digests.items()])
-    if answers.count(usual) < len(answers):
+    root = _verdicts(compared(url))
+    groups = {group: _verdicts(digests) for group, digests in compared_groups(url).items()}
+    print_table("", ["node", "has"], [[str(node), verdict] for node, verdict in root.items()])
+    if groups:
+        typer.echo()
+        print_table("", ["group", *(f"node {node}" for node in root)],
+                    [[str(group), *(verdicts.get(node, "") for node in root)] for group, verdicts in groups.items()])
+    if any(OTHER in verdicts.values() for verdicts in (root, *groups.values())):
         typer.echo("They differ. A node that is outvoted gets rebuilt by itself; to replace one now, start a new node "
                    "with --join, then remove the old one.")
         raise typer.Exit(EXIT_FAILED)
+
+
+def _verdicts(digests: dict[int, str | None]) -> dict[int, str]:
+    answers = [digest for digest in digests.values() if digest]
+    usual = max(answers, key=answers.count, default=None)
+    return {node: "?" if digest is None else "the same" if digest == usual else OTHER
+            for node, digest in digests.items()}
 
 
 @nodes.command()
@@ -205,31 +215,54 @@ def recover(
     directory: Annotated[Path, typer.Argument(metavar="DIR", help="The folder of a surviving node, whose server is "
                                               "stopped.", exists=True, file_okay=False)],
     without: Annotated[str | None, typer.Option(
-        metavar="N,N", help="The other nodes, all of them: they are lost for good.", show_default=False)] = None,
+        metavar="N,N", help="The nodes that are lost for good. Unless a majority is left, all others.",
+        show_default=False)] = None,
+    others: Annotated[list[Path] | None, typer.Option(
+        "--with", metavar="DIR", help="The folder of another survivor, or a copy of it, for its groups of spread "
+        "tables. May be repeated.", exists=True, file_okay=False, show_default=False)] = None,
+    empty: Annotated[str, typer.Option(
+        metavar="N,N", help="Groups of which nothing is left: they go on without any rows.", show_default=False)] = "",
 ) -> None:
-    """When more than half of the voters are lost for good: continue with one surviving node alone.
+    """When more than half of the voters, or of a group's nodes, are lost for good: continue with a surviving node.
 
     Without --without it changes nothing, and shows the node's state."""
     from phantomdb.cli.output import print_facts, time_of
     from phantomdb.cluster import recovery
-    from phantomdb.core.errors import InvalidArgument
 
     if without is None:
         survivor = recovery.look(str(directory))
-        others = ",".join(map(str, survivor.others))
-        print_facts({"node": survivor.node, "other nodes": others or "none", "term": survivor.term,
-                     "newest commit": time_of(survivor.entry)})
+        lost = _listed(survivor.others)
+        print_facts({"node": survivor.node, "other nodes": lost or "none", "term": survivor.term,
+                     "newest commit": time_of(survivor.entry)}
+                    | {f"group {group}": f"term {found.term}, {time_of(found.entry)}"
+                       for group, found in sorted(survivor.groups.items())})
         typer.echo("\nWhat the others have committed after that would be lost. If several nodes are left, continue "
                    "with the one that has the highest term, then the newest commit; the rest join with new folders."
-                   f"\nOnly if the others never come back: phantomdb cluster recover {directory} --without {others}")
+                   f"\nOnly if the others never come back: phantomdb cluster recover {directory} --without {lost}")
         raise typer.Exit(EXIT_FAILED)
+    survivor = recovery.recover(str(directory), _numbers(without, "--without takes numbers of nodes"),
+                                [str(other) for other in others or ()],
+                                _numbers(empty, "--empty takes numbers of groups"))
+    if survivor.is_alone:
+        typer.echo(f"{directory} is a cluster of its own, with all commits up to {time_of(survivor.entry)}. Start it; "
+                   "others join with new folders. Never start the lost nodes again.")
+    else:
+        typer.echo(f"{directory} now has the only replica of the groups {_listed(survivor.groups)}. Start it, and take "
+                   "the lost nodes out with phantomdb cluster remove. Never start them again.")
+    if survivor.groups:
+        typer.echo("The last transactions over several groups may be there in part: check the data.")
+
+
+def _listed(numbers: Iterable[int]) -> str:
+    return ",".join(map(str, sorted(numbers)))
+
+
+def _numbers(text: str, rule: str) -> set[int]:
+    from phantomdb.core.errors import InvalidArgument
     try:
-        lost = {int(number) for number in without.split(",") if number}
+        return {int(number) for number in text.split(",") if number}
     except ValueError:
-        raise InvalidArgument("--without takes numbers of nodes, with commas between them") from None
-    survivor = recovery.recover(str(directory), lost)
-    typer.echo(f"{directory} is a cluster of its own, with all commits up to {time_of(survivor.entry)}. Start it; "
-               "others join with new folders. Never start the lost nodes again.")
+        raise InvalidArgument(f"{rule}, with commas between them") from None
 
 
 def _ask(url: str, what: str, *arguments: Any) -> Any:

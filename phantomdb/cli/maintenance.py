@@ -115,3 +115,21 @@ def restore(backup: Path, folder: Path, moment: str | None) -> None:
     with _open_backup(backup) as db:
         restore_as_of(db, folder.absolute(), as_of)
     console().print(f"{folder} has what {backup} had at {moment}", markup=False)
+
+
+def restore_into_cluster(backup: Path, url: str, moment: str | None) -> None:
+    """Raises InvalidArgument, and the node's errors."""
+    from concurrent.futures import ThreadPoolExecutor, wait
+
+    from phantomdb.client.cluster import ask, ask_once, nodes_at
+    from phantomdb.protocol.servers import without_key
+    if moment is not None:
+        raise InvalidArgument("--at needs a folder: restore into one, and then that folder into the cluster")
+    ask(nodes_at(url), "restored")
+    with ThreadPoolExecutor(1) as pool, progress("restoring") as report:
+        restoring = pool.submit(ask_once, nodes_at(url), "restore", str(backup.absolute()), is_patient=True)
+        while wait([restoring], 0.5).not_done:
+            done, total = ask(nodes_at(url), "restored")
+            report("", min(done, total), total)
+        restoring.result()
+    console().print(f"{without_key(url)} has what {backup} has", markup=False)

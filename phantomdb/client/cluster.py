@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from typing import Any
 
 from phantomdb.core.errors import InvalidArgument
@@ -9,7 +10,7 @@ from phantomdb.protocol.errors import ConnectionLost, NotLeader
 from phantomdb.protocol.questions import ask, ask_once, nodes_at
 from phantomdb.protocol.servers import split_url, with_address
 
-__all__ = ["ask", "ask_once", "compared", "follower_of", "nodes_at"]
+__all__ = ["ask", "ask_once", "compared", "compared_groups", "follower_of", "nodes_at"]
 
 
 def follower_of(url: str) -> tuple[int, str] | None:
@@ -44,3 +45,24 @@ def compared(url: str) -> dict[int, str | None]:
 
     with ThreadPoolExecutor(len(nodes)) as pool:
         return dict(zip([node["node"] for node in nodes], pool.map(digest, nodes), strict=True))
+
+
+def compared_groups(url: str) -> dict[int, dict[int, str | None]]:
+    """The same for the groups of spread tables: by group, the digest of each node that holds it."""
+    text = url if "://" in url else f"phantomdb://{url}"
+    status, parts = ask(nodes_at(text), "status"), split_url(text)
+    if not status.get("spread"):
+        return {}
+    moments = ask(nodes_at(text), "group_moments")
+    found: dict[int, dict[int, str | None]] = {group["group"]: {replica["node"]: None for replica in group["replicas"]}
+                                               for group in status["spread"]["groups"]}
+
+    def add_digests(node: dict[str, Any]) -> None:
+        with suppress(ConnectionLost, NotLeader):
+            for group, digest in ask_once(nodes_at(with_address(parts, node["address"])), "group_digests", moments,
+                                          is_patient=True):
+                found[group][node["node"]] = digest
+
+    with ThreadPoolExecutor(len(status["nodes"])) as pool:
+        list(pool.map(add_digests, status["nodes"]))
+    return found

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -12,6 +13,7 @@ sys.path.insert(0, str(Path(__file__).parent))
 
 if TYPE_CHECKING:
     from servers import Nearby
+    from spread_nodes import Cluster
 
 
 @pytest.fixture
@@ -27,3 +29,12 @@ def nodes(tmp_path: Path) -> Iterator[list[Nearby]]:
     finally:
         for node in reversed(started):
             node.close()
+
+
+@pytest.fixture
+def three(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
+    """The same, with what tests of groups need."""
+    from spread_nodes import Cluster
+    monkeypatch.setattr("phantomdb.cluster.groups.keeper.STAY_S", 0.5)
+    with closing(Cluster(tmp_path)) as cluster:
+        yield cluster.begin(3)

@@ -57,9 +57,9 @@ def is_rebuilt(node: Nearby) -> bool:
 
 def test_slices_cover_every_row_once() -> None:
     def digests(database: Any) -> list[bytes]:
-        results = [slice_digest(database, 0, b"", 1000)]
+        results = [slice_digest(database.store, 0, b"", 1000)]
         while results[-1][1]:
-            results.append(slice_digest(database, 0, results[-1][1], 1000))
+            results.append(slice_digest(database.store, 0, results[-1][1], 1000))
         return [digest for digest, _ in results]
 
     with phantomdb.open(":memory:") as database:

@@ -1,88 +1,23 @@
-"""The life of groups and their replicas, on nodes in this process. Rows go straight into the groups' stores."""
+"""The life of groups and their replicas, on nodes in this process."""
 from __future__ import annotations
 
 import os
 import shutil
+import threading
 import time
-from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 from msgspec.structs import replace
-from servers import Nearby, are_equal, eventually, groups_are_whole, spread, status
+from servers import Nearby, eventually, groups_are_whole, spread, status
+from spread_nodes import Cluster
 from typer.testing import CliRunner
 
+import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.cluster import members
-from phantomdb.cluster.groups import keeper
-from phantomdb.cluster.groups.keeper import Groups
-from phantomdb.cluster.replica import LocalReplica
-from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.errors import InvalidArgument, NodeFolder
 from phantomdb.protocol.questions import ask, nodes_at
-
-PREFIX = 0x6B
-SMALL_LOG = {"log_kept_bytes": 0, "log_segment_bytes": 256 << 10}
-
-
-class Cluster:
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self.nodes: dict[int, Nearby] = {}
-
-    def start(self, number: int) -> Nearby:
-        join = self.any.address if self.nodes else None      # after a restart all have new ports
-        self.nodes[number] = Nearby(self.folder / str(number), join, **SMALL_LOG)
-        return self.nodes[number]
-
-    def stop(self, number: int) -> None:
-        self.nodes.pop(number).close()
-
-    @property
-    def any(self) -> Nearby:
-        return next(iter(self.nodes.values()))
-
-    def groups(self, number: int) -> Groups:
-        return self.nodes[number].home.member.groups
-
-    def replicas(self, group: int) -> list[LocalReplica]:
-        return [replica for number in self.nodes if (replica := self.groups(number).replica(group))]
-
-    def leader(self, group: int) -> LocalReplica:
-        return eventually(lambda: next((replica for replica in self.replicas(group) if replica.is_leading), None))
-
-    def put(self, group: int, key: bytes, value: bytes) -> None:
-        eventually(lambda: KeySpace(self.leader(group).store.engine, PREFIX).put(key, value) is None)
-
-    def has(self, group: int, key: bytes, value: bytes, count: int = 3) -> bool:
-        return [KeySpace(replica.store.engine, PREFIX).get(key) for replica in self.replicas(group)] == [value] * count
-
-    def change_map(self, change: Any) -> None:
-        def attempt() -> bool:
-            groups = self.groups(status(self.any)["leader"])
-            return bool(groups.change(change(groups.refresh())))
-
-        eventually(attempt)
-
-    def leaders_are_as_mapped(self) -> bool:
-        known = self.groups(min(self.nodes)).refresh()
-        return all(self.groups(number).leader(group.number) == group.leader
-                   for group in known.groups for number in self.nodes)
-
-
-@pytest.fixture
-def three(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
-    monkeypatch.setattr(keeper, "STAY_S", 0.5)
-    cluster = Cluster(tmp_path)
-    try:
-        for number in (1, 2, 3):
-            cluster.start(number)
-        eventually(lambda: are_equal(cluster.any, 3))
-        yield cluster
-    finally:
-        for number in sorted(cluster.nodes, reverse=True):
-            cluster.stop(number)
 
 
 def test_groups_are_made_shown_and_found_again_after_a_restart(three: Cluster) -> None:
@@ -90,20 +25,27 @@ def test_groups_are_made_shown_and_found_again_after_a_restart(three: Cluster) -
     for replicas, reason in ((5, "take 5 nodes"), (2, "3 or 5"), ("3", "3 or 5")):
         with pytest.raises(InvalidArgument, match=reason):
             ask(nodes_at(three.any.address), "spread", replicas)
+    with three.connect() as db:
+        db.sql("CREATE TABLE account (id int PRIMARY KEY, money int) PARTITION BY HASH (id)")
+        db.sql("INSERT INTO account SELECT n, 100 FROM generate_series(1, 40) n")
     assert "4 groups of 3 replicas" in CliRunner().invoke(app, ["cluster", "spread", three.any.address]).output
     with pytest.raises(InvalidArgument, match="spread already"):
         ask(nodes_at(three.any.address), "spread", 5)
     eventually(three.leaders_are_as_mapped)
-    for group in (0, 8, 16, 24):
-        three.put(group, b"key", b"%d" % group)
-    eventually(lambda: groups_are_whole(three.any))
+    eventually(three.is_whole)
+    eventually(lambda: all(replica["bytes"] for group in status(three.any)["spread"]["groups"]
+                           for replica in group["replicas"]))
     shown = CliRunner().invoke(app, ["cluster", "status", three.any.address]).output
     assert "have 3 replicas, and survive the failure of 1 node" in shown and shown.count("holds") == 8
     for number in (3, 2, 1):
         three.stop(number)
+    (three.folder / "1" / "NODE").rename(three.folder / "NODE")
+    with pytest.raises(NodeFolder, match="only a share"):
+        phantomdb.open(three.folder / "1")
+    (three.folder / "NODE").rename(three.folder / "1" / "NODE")
     for number in (1, 2, 3):
         three.start(number)
-    eventually(lambda: all(three.has(group, b"key", b"%d" % group) for group in (0, 8, 16, 24)))
+    eventually(three.is_whole)
     eventually(three.leaders_are_as_mapped)
 
 
@@ -132,52 +74,47 @@ def test_the_next_leader_of_the_root_finishes_the_spreading(three: Cluster) -> N
 
 
 def test_a_replica_far_behind_gets_tables_while_its_server_goes_on(three: Cluster) -> None:
-    spread(three.any)
+    three.spread_accounts()
     three.stop(3)
-    for number in range(120):
-        three.put(8, b"%d" % number, os.urandom(3000))
-    three.put(8, b"last", b"value")
+    with three.connect() as db:
+        for _ in range(12):
+            db.sql("UPDATE account SET note = ?", [os.urandom(3000)])
     for replica in three.replicas(8):
         replica.store.flush()
         assert replica.log.start > 1
     three.start(3)
-    eventually(lambda: three.has(8, b"last", b"value"))
+    eventually(three.is_whole)
     assert three.groups(3).replica(8).log.start > 1 and three.nodes[3].home.moves == 0
-    three.put(8, b"later", b"value")
-    eventually(lambda: three.has(8, b"later", b"value"))
 
 
 def test_a_replica_whose_folder_is_gone_comes_back_under_another_number(three: Cluster) -> None:
-    spread(three.any)
-    three.put(16, b"key", b"value")
+    three.spread_accounts()
     three.stop(2)
     shutil.rmtree(three.folder / "2" / "groups" / "16.1000002")
     three.start(2)
-    eventually(lambda: three.has(16, b"key", b"value") and groups_are_whole(three.any))
-    assert three.leader(16).raft.members.voters == (1000001, 1000003, 2000002)
+    eventually(lambda: three.leader(16).raft.members.all == (1000001, 1000003, 2000002))
+    eventually(three.is_whole)
 
 
 def test_a_node_that_takes_the_place_of_a_lost_one_gets_its_groups(three: Cluster) -> None:
-    spread(three.any)
-    three.put(0, b"key", b"value")
+    three.spread_accounts()
     three.stop(3)
     three.start(4)
     ask(nodes_at(three.any.address), "remove", 3)
-    eventually(lambda: three.has(0, b"key", b"value") and groups_are_whole(three.any))
-    assert all(group.nodes == (1, 2, 4) for group in three.groups(1).refresh().groups)
+    eventually(lambda: all(group.nodes == (1, 2, 4) for group in three.groups(1).refresh().groups))
+    eventually(three.is_whole)
 
 
 def test_a_change_of_the_map_moves_a_replica_even_the_leader(three: Cluster) -> None:
-    spread(three.any)
-    three.put(24, b"key", b"value")
+    three.spread_accounts()
     three.start(4)
     old = three.leader(24).raft.replica
     three.change_map(lambda known: known.with_group(
         replace(known.by_number[24].without(old).with_replica_on(4), leader=4)))
     folder = three.folder / str(members.node_of(old)) / "groups"
     eventually(lambda: sorted(name[:2] for name in os.listdir(folder)) == ["00", "08", "16"])
-    eventually(lambda: three.has(24, b"key", b"value") and three.leader(24).raft.replica == 2000004)
-    eventually(lambda: groups_are_whole(three.any))
+    eventually(lambda: three.leader(24).raft.replica == 2000004)
+    eventually(three.is_whole)
 
 
 def test_an_idle_group_goes_quiet_and_a_read_wakes_it(three: Cluster) -> None:
@@ -190,3 +127,22 @@ def test_an_idle_group_goes_quiet_and_a_read_wakes_it(three: Cluster) -> None:
         replica.catch_up(60)
     eventually(leader.log.replica.strict_ts)
     assert leader.raft.term == term
+
+
+def test_groups_share_threads_and_the_budgets_of_memory(three: Cluster) -> None:
+    def count(name: str) -> int:
+        return sum(thread.name == name for thread in threading.enumerate())
+
+    before = count("phantomdb-flush"), count("phantomdb-groups-flush")
+    three.spread_accounts()
+    assert (count("phantomdb-flush"), count("phantomdb-groups-flush")) == (before[0], before[1] + 3)
+    options = three.any.home.database.options
+    allowed = options.block_cache_bytes + options.memtable_bytes
+    stores = [replica.store for replica in three.groups(1).node.replicas.values()]
+    assert len(stores) == 5
+    eventually(lambda: 0.8 * allowed < sum(store.stats()["cache_budget_bytes"] for store in stores) <= allowed)
+    with three.connect() as db:                              # many times a memtable of its tree
+        db.sql("CREATE TABLE line (head int, id int, text text, PRIMARY KEY (head, id)) PARTITION BY HASH (head)")
+        db.sql("INSERT INTO line SELECT 1, n, repeat(md5(n::text), 100) FROM generate_series(1, 3000) n")
+        assert db.sql("SELECT count(*) FROM line WHERE head = 1").fetchone() == (3000,)
+    eventually(lambda: any(store.stats()["flushes"] for store in stores[1:]))

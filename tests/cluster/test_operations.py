@@ -204,8 +204,8 @@ def test_nodes_that_differ_are_found(nodes: list[Nearby], monkeypatch: pytest.Mo
     assert done.exit_code == 0 and done.output.count("the same") == 3, done.output
     with phantomdb.open(":memory:") as other:                # as if one node had this instead
         other.kv.put(b"a", b"2")
-        monkeypatch.setattr(members, "digest", lambda database, timestamp: (
-            digest(other, 0) if database is nodes[2].home.database else digest(database, timestamp)))
+        monkeypatch.setattr(members, "digest", lambda store, timestamp: (
+            digest(other.store, 0) if store is nodes[2].home.database.store else digest(store, timestamp)))
         done = CliRunner().invoke(app, ["cluster", "verify", nodes[1].address])
     assert done.exit_code == 1 and done.output.count("something else") == 1, done.output
 

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, FileMissing, InvalidArgument, NotLeader, PhantomError
-from phantomdb.server.cluster.digest import slice_digest
+from phantomdb.server.cluster.digest import moment_of, slice_digest
 from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
 
 if TYPE_CHECKING:
@@ -78,9 +78,10 @@ class Comparison:
         own, conditions, members = self._identity.replica, self._gossip.conditions, self._node.raft.members
         others = {replica: self._gossip.others().get(replica, "") for replica in self._node.call(_answering)
                   if conditions.is_current(replica) and replica not in self._differing()}
-        timestamp, start = self._served.database.timestamp, self._position
-        if not others or not timestamp:
+        moment = moment_of(self._served.database.store, is_root=True)
+        if not others or moment is None or not moment.timestamp:
             return
+        timestamp, start = moment.timestamp, self._position
         began = time.thread_time()
         results = {own: self._digest(timestamp, start, SLICE_BYTES)}
         self.pause_s = max(PAUSE_S, (time.thread_time() - began) / SHARE)
@@ -148,7 +149,7 @@ class Comparison:
 
     def _digest(self, timestamp: int, start: bytes, size: int) -> Result:
         try:
-            return slice_digest(self._served.database, timestamp, start, size)
+            return slice_digest(self._served.database.store, timestamp, start, size)
         except (CorruptionError, FileMissing) as error:
             log.error("cluster", extra={"facts": {"node": self._identity.replica, "cannot_read": error.path}})
             return DAMAGED

@@ -1,49 +1,78 @@
-"""Digests of the data at a timestamp, all of it or a slice, to check that nodes agree."""
+"""Digests of one store's own data at a timestamp, all of it or a slice, to check that replicas agree."""
 from __future__ import annotations
 
 import struct
+from collections.abc import Iterable, Sequence
 from hashlib import blake2b
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
+from phantomdb.core._ext.spread.own_data import own_rows
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.earlier import PREFIXES, everything_at
+from phantomdb.core.storage.spread.participant import OUTCOMES, PREPARED, prepared_stamps
+from phantomdb.core.storage.spread.rules import PLACED, TABLES
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
+    from phantomdb.core.storage.store import LocalStore
 
 _SIZES = struct.Struct("<BIQ")
 ROW_BYTES = 100                          # what a row counts in a slice besides its key and value
+# The rows of keyspace l follow each replica's own memtables (core/_ext/storage/late.pxd).
+OF_ROOT = bytes(range(256)).replace(b"l", b"")
+OF_GROUP = bytes(sorted(b"m" + PREPARED + PLACED + TABLES + OUTCOMES))
 
 
-def digest(database: Database, timestamp: int) -> str:
+class Moment(NamedTuple):
+    """A replica that has the entries up to `index` has all versions up to `timestamp`."""
+
+    index: int
+    timestamp: int
+
+
+def moment_of(store: LocalStore, *, is_root: bool) -> Moment | None:
+    """The newest one: a prepared transaction may yet get versions just above its stamp. None: there is none now, as a
+    large transaction of the root is still being written at a timestamp in the past."""
+    index = store.engine.visible_timestamp
+    with KeySpace(store.engine, PREPARED[0]).snapshot_at(index) as snapshot:
+        stamps = prepared_stamps(snapshot.scan())
+    return None if is_root and stamps else Moment(index, min([index, *filter(None, stamps)]))
+
+
+def _rows(store: LocalStore, prefix: int, start: bytes, timestamp: int) -> Iterable[tuple[bytes, bytes]]:
+    if prefix in TABLES + PLACED:                            # a plain scan would ask the groups
+        return own_rows(store.engine, prefix, start, timestamp)
+    return KeySpace(store.engine, prefix).snapshot_at(timestamp).scan(start or None)
+
+
+def digest(store: LocalStore, timestamp: int, prefixes: Sequence[int] = OF_ROOT) -> str:
     """Raises SnapshotTooOld if the versions of that time are gone."""
     hasher = blake2b(digest_size=16)
-    with everything_at(database.store, timestamp) as kinds:
-        for prefix, snapshot in kinds:
-            for key, value in snapshot.scan():
+    with KeySpace(store.engine, 0).snapshot_at(timestamp) as held:
+        for prefix in prefixes:
+            for key, value in _rows(store, prefix, b"", held.timestamp):
                 hasher.update(_SIZES.pack(prefix, len(key), len(value)))
                 hasher.update(key)
                 hasher.update(value)
     return hasher.hexdigest()
 
 
-def slice_digest(database: Database, timestamp: int, start: bytes, size: int) -> tuple[bytes, bytes]:
+def slice_digest(store: LocalStore, timestamp: int, start: bytes, size: int, prefixes: Sequence[int] = OF_ROOT
+                 ) -> tuple[bytes, bytes]:
     """The digest of the rows from `start` on, until they have `size` bytes, and where the next slice starts. A position
     is a keyspace's prefix and a key; b"" is both the beginning and the end. Raises SnapshotTooOld."""
     hasher, key = blake2b(digest_size=16), start[1:]
-    for prefix in PREFIXES[start[0] if start else 0:]:
-        rows: list[tuple[bytes, bytes]] = []
-        with KeySpace(database.store.engine, prefix).snapshot_at(timestamp) as snapshot:
-            for row in snapshot.scan(key or None):
+    with KeySpace(store.engine, 0).snapshot_at(timestamp) as held:
+        for prefix in [prefix for prefix in prefixes if not start or prefix >= start[0]]:
+            rows: list[tuple[bytes, bytes]] = []
+            for row in _rows(store, prefix, key, held.timestamp):
                 rows.append(row)
                 size -= len(row[0]) + len(row[1]) + ROW_BYTES
                 if size <= 0:
                     break
-        if rows:
-            hasher.update(msgspec.msgpack.encode((prefix, rows)))            # one call for all rows is much faster
-        if size <= 0:
-            return hasher.digest(), bytes((prefix,)) + rows[-1][0] + b"\0"
-        key = b""
+            if rows:
+                hasher.update(msgspec.msgpack.encode((prefix, rows)))        # one call for all rows is much faster
+            if size <= 0:
+                return hasher.digest(), bytes((prefix,)) + rows[-1][0] + b"\0"
+            key = b""
     return hasher.digest(), b""

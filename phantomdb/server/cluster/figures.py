@@ -30,7 +30,7 @@ class ClusterFigures:
                 ("voters", "Nodes that vote", sum(node.role != "learner" for node in status.nodes))):
             yield GaugeMetricFamily(f"phantomdb_cluster_{name}", meaning, value)
         yield CounterMetricFamily("phantomdb_cluster_rebuilds", "How often this node's data differed and was replaced",
-                                  self._member.comparison.rebuilds)
+                                  self._member.comparison.rebuilds + self._member.groups.rebuilds)
         if status.survives is not None:
             yield GaugeMetricFamily("phantomdb_cluster_survives", "How many more nodes may fail", status.survives)
             alive = GaugeMetricFamily("phantomdb_cluster_node_alive", "1: the node answers the leader", labels=["node"])

@@ -41,9 +41,11 @@ from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.sockets import shown
 from phantomdb.server.cluster import membership, status
 from phantomdb.server.cluster.comparison import Comparison
-from phantomdb.server.cluster.digest import digest
+from phantomdb.server.cluster.digest import digest, moment_of
 from phantomdb.server.cluster.gossip import Gossip
 from phantomdb.server.cluster.groups import status as groups_status
+from phantomdb.server.cluster.groups.comparison import GroupComparison
+from phantomdb.server.cluster.groups.restoring import Restoring
 from phantomdb.server.cluster.groups.spreading import Spreading
 from phantomdb.server.cluster.options import SharedOptions
 from phantomdb.server.keys import FILE_NAME
@@ -101,12 +103,16 @@ class Member:
         self._has_lost_follower = False
         Granting(self.transactions, self._note_lost_follower)
         self.comparison = Comparison(served, identity, self.node, self.gossip)
+        self.group_comparison = GroupComparison(self.groups, self.transactions)
+        self._restoring = Restoring()
         self._fresh_at = float("-inf")                       # all commits before this time are readable here
         self._had_leader_at = time.monotonic()
         self._led_term = -1                                  # the last term of consensus in which this node led
         self._resumed: Term | None = None                    # the last term whose upkeep has begun
+        works = {"members": self._tend, "comparison": partial(self._compare, self.comparison),
+                 "group-comparison": partial(self._compare, self.group_comparison)}
         self._threads = [threading.Thread(target=self._work, args=(work,), name=f"phantomdb-{name}", daemon=True)
-                         for name, work in (("members", self._tend), ("comparison", self._compare))]
+                         for name, work in works.items()]
 
     def start(self) -> None:
         """Raises NodeOutdated or NodeRemoved if the others say so at once."""
@@ -313,10 +319,10 @@ class Member:
         except BaseException as error:  # noqa: BLE001    nobody else would see it
             self._served.fail(error)
 
-    def _compare(self) -> None:
-        while not self._is_ending.wait(self.comparison.pause_s):
+    def _compare(self, comparison: Comparison | GroupComparison) -> None:
+        while not self._is_ending.wait(comparison.pause_s):
             with suppress(ChangeRefused, OSError, PhantomError):             # the next turn tries again
-                self.comparison.turn()
+                comparison.turn()
 
     def _tend(self) -> None:
         next_look = 0.0
@@ -401,7 +407,9 @@ class Member:
         questions: dict[str, Callable[..., Any]] = {
             "invite": self._invite, "join": self._join, "status": self._status,
             "remove": self._take_out, "transfer": self._hand_over, "finalize": self._finalize,
-            "moment": self._moment, "digest": self._digest, "renew": self._renew_keys, "spread": self._spread}
+            "moment": self._moment, "digest": self._digest, "renew": self._renew_keys, "spread": self._spread,
+            "group_moments": self.group_comparison.moments, "group_digests": self.group_comparison.digests,
+            "restore": self._restore, "restored": lambda: (self._restoring.done, self._restoring.total)}
         if what in OF_NODES:
             self._require_cluster(arguments[0])
             arguments = arguments[1:]
@@ -520,16 +528,24 @@ class Member:
         self.require()
         return msgspec.to_builtins(self._spreading.ask(copies))
 
+    def _restore(self, path: str) -> None:
+        if not self.runs_anywhere:
+            self._lead()
+        self.require()
+        self._restoring.restore(self._served.database, path)
+
     def _moment(self) -> int:
         """The current timestamp, at which all nodes then compute _digest()."""
         self._lead()
         self.require()
-        return self._served.database.timestamp
+        if (moment := moment_of(self._served.database.store, is_root=True)) is None:
+            raise NotLeader("a large transaction is being written; try again")
+        return moment.timestamp
 
     def _digest(self, timestamp: int) -> str:
         """The digest of this node's data as of the timestamp."""
         self.require(reads_anywhere=True)
-        return digest(self._served.database, timestamp)
+        return digest(self._served.database.store, timestamp)
 
     def _status(self) -> dict[str, Any]:
         """As the leader sees it; without one, as this node does."""

@@ -18,7 +18,7 @@ def figures_of_groups(spread: Spread, node: int) -> Iterator[Metric]:
     leads, size, differs = (GaugeMetricFamily(f"phantomdb_group_{name}", text, labels=["group"]) for name, text in (
         ("leads", "1: this node leads the group; 0: it only holds it"),
         ("bytes", "Tables, values and memtables of this node's replica"),
-        ("differs", "1: this node's replica differs from the others, and is being replaced")))
+        ("differs", "1: the group that this node leads has replicas that differ, and none has a majority")))
     requests = CounterMetricFamily("phantomdb_group_requests", "Reads and commits that this node has served as the "
                                    "group's leader", labels=["group"])
     for group in spread.groups:

@@ -20,7 +20,8 @@ ReplicaProblem = Literal["silent", "catching_up", "lost", "differs"]
 class ReplicaStatus(Struct):
     """`role`: joining, it copies the data and does not vote yet; leaving, it goes when its successor votes. `bytes` and
     `requests` (since its node started) are the last that were reported. `problem`: silent, its node does not answer;
-    catching_up, it takes no new commits yet; lost, its folder is gone; differs, its data is not the others'."""
+    catching_up, it takes no new commits yet; lost, its folder is gone; differs, at the leader: the replicas have
+    different data, and none has a majority."""
 
     node: int
     role: Literal["leader", "follower", "joining", "leaving"]

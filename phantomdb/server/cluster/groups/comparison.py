@@ -1,0 +1,161 @@
+"""The replicas of each group compare their data, as those of the root do (../comparison.py).
+
+    a group's leader    a slice as of one moment --> its digest on every replica --> the next slice, or group ...
+    a replica           that a majority outvotes twice on one slice --> is given up, and the map names a successor
+"""
+from __future__ import annotations
+
+import logging
+import time
+from collections import Counter
+from contextlib import ExitStack, suppress
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from phantomdb.cluster.frames import GroupNumber
+from phantomdb.cluster.groups import steering
+from phantomdb.cluster.members import node_of
+from phantomdb.cluster.messages import Number
+from phantomdb.cluster.transactions.requests import Method
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core.errors import CorruptionError, FileMissing, NotLeader, PhantomError
+from phantomdb.server.cluster.comparison import DAMAGED, PAUSE_S, SHARE, SLICE_BYTES, WAIT_MS, Result
+from phantomdb.server.cluster.digest import OF_GROUP, Moment, digest, moment_of, slice_digest
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.groups.keeper import Groups
+    from phantomdb.cluster.replica import LocalReplica
+    from phantomdb.cluster.transactions.service import Transactions
+
+PASS_PAUSE_S = 20.0                      # after the last slice of a group
+VERIFY_WAIT_MS = 10_000                  # for a replica to have the entries of a moment
+log = logging.getLogger("phantomdb.server")
+
+
+class Which(Struct, frozen=True, array_like=True):
+    group: GroupNumber
+    replica: Number
+
+
+class Slice(Struct, frozen=True, array_like=True):
+    which: Which
+    moment: Moment
+    start: bytes
+
+
+COMPARE = Method("groups.compare", Slice, Result, is_repeatable=True)
+GIVE_UP = Method("groups.give_up", Which, bool, is_repeatable=True)
+MOMENT = Method("groups.moment", int, Moment, is_repeatable=True)
+
+
+class GroupComparison:
+    """One thread calls turn(), `pause_s` after the previous one."""
+
+    def __init__(self, groups: Groups, transactions: Transactions) -> None:
+        self._groups, self._transactions = groups, transactions
+        self.pause_s = PASS_PAUSE_S
+        self._group = -1                                     # that is being compared
+        self._position = b""
+        self._suspects: set[int] = set()                     # the replicas that were outvoted on this slice once
+        self._is_undecided = False                           # a slice of this pass had no majority
+        transactions.serve_blocking(COMPARE, self._answer)
+        transactions.serve_blocking(GIVE_UP, self._give_up)
+        transactions.serve_blocking(MOMENT, self._moment)
+
+    def turn(self) -> None:
+        led = {replica.group: replica for replica in self._groups.held() if replica.is_leading}
+        self._groups.undecided = self._groups.undecided & led.keys()
+        self.pause_s = PASS_PAUSE_S
+        if not led:
+            return
+        if self._group not in led or not (self._position or self._suspects):
+            self._group = min([group for group in led if group > self._group] or led)
+            self._position, self._suspects, self._is_undecided = b"", set(), False
+        self._compare(led[self._group])
+
+    def _compare(self, leader: LocalReplica) -> None:
+        group, own, moment = leader.group, leader.raft.replica, self._moment(0, leader.group)
+        began = time.thread_time()
+        results = {own: self._answer(0, Slice(Which(group, own), moment, self._position))}
+        pause_s = max(PAUSE_S, (time.thread_time() - began) / SHARE)
+        for replica in {*leader.call(lambda raft, _now: steering.current(raft))} - {own}:
+            with suppress(PhantomError):                     # it misses this slice
+                results[replica] = self._transactions.ask(node_of(replica), COMPARE,
+                                                          Slice(Which(group, replica), moment, self._position))
+        usual, _ = next(iter(Counter(one for one in results.values() if one != DAMAGED).most_common()), (None, 0))
+        odd = {replica for replica, result in results.items() if result != usual}
+        if odd and odd != self._suspects:                    # once more, at a later moment
+            self._suspects, self.pause_s = odd, PAUSE_S
+            return
+        self._suspects = set()
+        if odd and leader.raft.members.has_majority(results.keys() - odd):
+            for replica in sorted(odd, key=own.__eq__):
+                self._transactions.ask(node_of(replica), GIVE_UP, Which(group, replica))
+        elif odd:
+            self._note_undecided(group, sorted(map(node_of, results)))
+        self._position = b"" if usual is None else usual[1]
+        if self._position:
+            self.pause_s = pause_s
+        elif not self._is_undecided:
+            self._groups.undecided = self._groups.undecided - {group}
+
+    def _note_undecided(self, group: int, nodes: list[int]) -> None:
+        if group not in self._groups.undecided:
+            log.error("cluster", extra={"facts": {"group": group, "nodes": nodes, "is": (
+                "of different data, and none has a majority; see phantomdb cluster verify")}})
+        self._is_undecided, self._groups.undecided = True, self._groups.undecided | {group}
+
+    # ---------------------------------------------------------------- requests, in any thread
+
+    def _held(self, which: Which) -> LocalReplica:
+        replica = self._groups.replica(which.group)
+        if replica is None or replica.raft.replica != which.replica:
+            raise NotLeader("this node does not hold that replica")
+        return replica
+
+    def _moment(self, _node: int, group: int) -> Moment:
+        replica = self._groups.replica(group)
+        if replica is None or not replica.is_leading or (moment := moment_of(replica.store, is_root=False)) is None:
+            raise NotLeader
+        return moment
+
+    def _answer(self, _node: int, asked: Slice) -> Result:
+        replica = self._held(asked.which)
+        store = replica.store
+        if not replica.log.replica.wait(asked.moment.index, WAIT_MS):
+            raise NotLeader("this replica has not caught up with its group yet")
+        if not asked.moment.timestamp:                       # nothing was ever written
+            return b"empty", b""
+        try:
+            return slice_digest(store, asked.moment.timestamp, asked.start, SLICE_BYTES, OF_GROUP)
+        except (CorruptionError, FileMissing) as error:
+            log.error("cluster", extra={"facts": {"node": self._groups.node.number, "cannot_read": error.path}})
+            return DAMAGED
+
+    def _give_up(self, _node: int, which: Which) -> bool:
+        log.error("cluster", extra={"facts": {"node": self._groups.node.number, "group": which.group,
+                                              "is": "different from the others; it is rebuilt"}})
+        self._groups.give_up(self._held(which))
+        return True
+
+    # ---------------------------------------------------------------- cluster verify
+
+    def moments(self) -> list[tuple[int, int, int]]:
+        """(group, index, timestamp) for digests(). Raises GroupUnavailable."""
+        return [(group.number, *self._transactions.ask_leader(group.number, MOMENT, group.number))
+                for group in self._groups.refresh().groups]
+
+    def digests(self, moments: list[tuple[int, int, int]]) -> list[tuple[int, str | None]]:
+        """(group, the digest of all its data) for this node's replicas; None for one that lags."""
+        held = [(group, replica, Moment(index, timestamp)) for group, index, timestamp in moments
+                if (replica := self._groups.replica(group))]
+        with ExitStack() as snapshots:
+            stores = {group: replica.store for group, replica, moment in held
+                      if replica.log.replica.wait(moment.index, VERIFY_WAIT_MS)}
+            for group, _, moment in held:                    # first: reading all may outlast the retention
+                if group in stores:
+                    snapshots.enter_context(KeySpace(stores[group].engine, 0).snapshot_at(moment.timestamp))
+            return [(group, None if group not in stores else
+                     digest(stores[group], moment.timestamp, OF_GROUP if moment.timestamp else b""))
+                    for group, _, moment in held]

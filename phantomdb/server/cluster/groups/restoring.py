@@ -1,0 +1,114 @@
+"""`phantomdb restore BACKUP URL`: a backup's rows go straight to their groups, so no node has to hold them all.
+
+    one commit      the rules of the declared tables, the backup's counters, and a note that a restore is under way
+    many commits    the rows
+    one commit      the catalog: only now is anything visible. The note goes
+
+After an interruption the note allows the same command again, which removes what the last one has left.
+"""
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Iterable, Iterator
+from functools import partial
+
+from phantomdb.cluster.groups.map import PREFIX as NOTE_PREFIX
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core.catalog.keys import CATALOG_PREFIX, COUNTERS, ROWS_PREFIX, VERSION_KEY, after
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.database import Database
+from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.instance import KV_PREFIX
+from phantomdb.core.options import Options
+from phantomdb.core.storage.spread import rules
+from phantomdb.core.storage.transactions import KeyTransaction, run
+from phantomdb.core.tables.spread_rules import has_groups, rules_of, write_rules
+
+NOTE = b"restoring"                      # its value: the restore's own random number, and the catalog's version
+TOKEN_BYTES = 16
+PART_BYTES = 2 << 20
+ROW_BYTES = 100                          # what a row counts in a part besides its key and value
+TIMEOUT_S = 60.0
+Pair = tuple[bytes, bytes]
+
+
+class Restoring:
+    """Of one node. Other threads may read `done` and `total`, the bytes of rows."""
+
+    def __init__(self) -> None:
+        self.done = self.total = 0
+        self._mutex = threading.Lock()
+
+    def restore(self, database: Database, path: str) -> None:
+        """`path`: a backup on this machine. Raises InvalidArgument, and the errors of opening and of commits."""
+        if not isinstance(path, str) or not os.path.isabs(path):
+            raise InvalidArgument("the path of a backup has to be absolute: it begins with /")
+        with self._mutex, Database(path, Options(read_only=True, block_cache_bytes=8 << 20)) as backup:
+            if backup.store.engine.has_rules:
+                raise InvalidArgument(f"{path} is a node's folder, and has only a share of the spread tables")
+            self.done, self.total = 0, sum(table.raw_bytes for table in backup.store.tree.tables())
+            commit = partial(run, partial(KeyTransaction, database.store, CATALOG_PREFIX, "serializable"),
+                             timeout_s=TIMEOUT_S)
+            note = commit(partial(_begin, backup))
+            for prefix in (ROWS_PREFIX, KV_PREFIX):
+                for part in _parts(KeySpace(backup.store.engine, prefix).scan()):
+                    commit(partial(_write, note, prefix, part))
+                    self.done += sum(len(key) + len(value) for key, value in part)
+            commit(partial(_end, backup, note))
+            database.store.share_options(backup.store.stored.known)
+
+
+def _begin(backup: Database, transaction: KeyTransaction) -> bytes:
+    space = partial(TransactionKeySpace, transaction.core)
+    catalog, notes, rule_rows = transaction.kv, space(NOTE_PREFIX), space(rules.PREFIX)
+    version, note = catalog.get(VERSION_KEY) or b"", notes.get(NOTE)
+    if note is not None and note[TOKEN_BYTES:] == version:
+        space(ROWS_PREFIX).delete_range()
+        space(KV_PREFIX).delete_range()
+    elif any(True for _ in catalog.scan(COUNTERS, after(COUNTERS), limit=1)) or any(
+            True for _ in space(KV_PREFIX).scan(limit=1)):
+        raise InvalidArgument("this cluster has been used; a backup can only be restored into a new one")
+    # The counters come first, so that a table that is made meanwhile cannot get the id of one in the backup.
+    catalog.write(KeySpace(backup.store.engine, CATALOG_PREFIX).scan(COUNTERS, after(COUNTERS)))
+    if has_groups(rule_rows):
+        tables = backup.queries.tables
+        wanted = {int.from_bytes(key, "big"): b"" for key, _ in rule_rows.scan() if len(key) == rules.ID_BYTES}
+        for table in tables.catalogs.as_of(0).objects.values():
+            if isinstance(table, Table):
+                wanted |= rules_of(tables.layouts.of(table))
+        write_rules(rule_rows, wanted)
+    notes.put(NOTE, note := os.urandom(TOKEN_BYTES) + version)
+    return note
+
+
+def _require_undisturbed(note: bytes, transaction: KeyTransaction) -> None:
+    if (TransactionKeySpace(transaction.core, NOTE_PREFIX).get(NOTE) != note
+            or (transaction.kv.get(VERSION_KEY) or b"") != note[TOKEN_BYTES:]):
+        raise InvalidArgument("somebody else has used the cluster during the restore; restore into a new one")
+
+
+def _write(note: bytes, prefix: int, part: list[Pair], transaction: KeyTransaction) -> None:
+    _require_undisturbed(note, transaction)
+    TransactionKeySpace(transaction.core, prefix).write(part)
+
+
+def _end(backup: Database, note: bytes, transaction: KeyTransaction) -> None:
+    _require_undisturbed(note, transaction)
+    transaction.kv.delete_range()
+    transaction.kv.write(KeySpace(backup.store.engine, CATALOG_PREFIX).scan())
+    TransactionKeySpace(transaction.core, NOTE_PREFIX).delete(NOTE)
+
+
+def _parts(pairs: Iterable[Pair]) -> Iterator[list[Pair]]:
+    part: list[Pair] = []
+    size = 0
+    for pair in pairs:
+        part.append(pair)
+        size += ROW_BYTES + len(pair[0]) + len(pair[1])
+        if size >= PART_BYTES:
+            yield part
+            part, size = [], 0
+    if part:
+        yield part
