@@ -33,6 +33,8 @@ def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -
     """Creates a database at `path` with what `source` held at `as_of`. `path` must not exist, or be an empty folder.
     SnapshotTooOld: those versions are gone. InvalidArgument: `as_of` is later than the newest commit."""
     moment, target = timestamp_of(as_of), os.path.abspath(os.fspath(path))
+    if source.store.engine.has_rules:
+        raise InvalidArgument("a node has only a share of the spread tables: restore a backup of the running cluster")
     if moment > source.timestamp and not isinstance(as_of, int):
         raise InvalidArgument(f"the newest commit there is from {moment_of(source.timestamp):%Y-%m-%d %H:%M:%S} UTC; "
                               "a later backup may have that moment")

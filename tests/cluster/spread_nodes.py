@@ -19,6 +19,7 @@ ACCOUNTS = 40
 
 class Cluster:
     def __init__(self, folder: Path) -> None:
+        folder.mkdir(exist_ok=True)
         self.folder = folder
         self.nodes: dict[int, Nearby] = {}
 

@@ -92,7 +92,7 @@ def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
         assert command("backup", f"phantomdb://{three.any.address}", tmp_path / "backup").exit_code == 0
     assert "a new one" in str(command("restore", tmp_path / "backup", f"phantomdb://{three.any.address}").exception)
     three.close()
-    assert "only a share" in str(command("backup", tmp_path / "1", tmp_path / "part").exception)
+    assert "only a share" in str(command("restore", tmp_path / "1", tmp_path / "part").exception)
     assert command("restore", tmp_path / "backup", tmp_path / "folder").exit_code == 0
     with phantomdb.open(tmp_path / "folder") as db:
         assert db.sql("SELECT count(*), sum(money) FROM account").fetchone() == TOTALS
