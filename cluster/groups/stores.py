@@ -30,6 +30,10 @@ class _GroupStore(LocalStore):
         self.shared_threads = threads
         super().__init__(directory, options)
 
+    def close(self) -> None:
+        """Without a flush: the log stays in any case, and a small table for each tree would cost several syncs."""
+        self.abandon()
+
 
 class GroupStores:
     """`root` gives the root's store, which a checkpoint may replace. Whoever opens a store closes it before close()."""
