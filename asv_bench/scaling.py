@@ -19,6 +19,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +29,7 @@ from phantomdb.client.routes import tree_function
 from phantomdb.core.errors import PhantomError
 from phantomdb.protocol.link import Link
 from phantomdb.protocol.servers import host_of
+from phantomdb.server.listening import take_all_files
 
 INSERT = "INSERT INTO bench_item VALUES (?, ?)"
 TEXT = "v" * 256
@@ -40,8 +42,7 @@ class Session:
         self.link, self._calls = Link(host_of(address)), 0
         self.link.be_patient()
         self.ask("hello", {"version": 2, "session": os.urandom(16), "resumes": False, "unreachable": []})
-        self._statement = self.ask("sql", INSERT, [os.urandom(8).hex(), TEXT])[9]
-        self.ask("run", self._statement, [os.urandom(8).hex(), TEXT])
+        self._statement = self.ask("sql", INSERT, [os.urandom(8).hex(), TEXT])[10]
 
     def ask(self, *call: Any) -> list[Any]:
         self._calls += 1
@@ -63,21 +64,20 @@ class Load:
     """So many clients, each of which inserts a row, waits for the answer, and inserts the next."""
 
     def __init__(self, leader: str, clients: int) -> None:
-        columns, self._leaders = Session(leader).ask("route", INSERT, ["", TEXT])[2]
+        columns, self._leaders = [Session(leader) for _ in range(2)][1].ask("route", INSERT, ["", TEXT])[2]
         self._tree = tree_function(columns) if self._leaders else lambda _: 0
         self._leaders = self._leaders or [leader]
         self._clients, self._poller = clients, select.epoll()
-        self._idle: dict[str, list[Session]] = {address: [] for address in self._leaders}
-        self._sessions: dict[int, tuple[Session, list[Session]]] = {}
+        with ThreadPoolExecutor(32) as threads:
+            self._idle = {address: list(threads.map(Session, [address] * clients)) for address in set(self._leaders)}
+        self._sessions = {session.link.socket.fileno(): (session, idle)
+                          for idle in self._idle.values() for session in idle}
+        for handle in self._sessions:
+            self._poller.register(handle, select.EPOLLIN)
 
     def _send(self) -> None:
         key = os.urandom(8).hex()
-        address = self._leaders[self._tree([key])]
-        if not (idle := self._idle[address]):
-            idle.append(session := Session(address))
-            self._sessions[session.link.socket.fileno()] = session, idle
-            self._poller.register(session.link.socket.fileno(), select.EPOLLIN)
-        idle.pop().insert(key)
+        self._idle[self._leaders[self._tree([key])]].pop().insert(key)
 
     def run(self, seconds: float) -> int:
         """Returns the number of rows."""
@@ -158,6 +158,7 @@ def main() -> None:
     parser.add_argument("--clients", default="64,256")
     parser.add_argument("--folder", help="for the data; the folder of temporary files")
     options = parser.parse_args()
+    take_all_files()
     with (tempfile.TemporaryDirectory(dir=options.folder) as folder,
           started(Path(folder, "whole"), 3, is_spread=False) as whole,
           started(Path(folder, "spread"), 5, is_spread=True) as spread):
@@ -165,7 +166,7 @@ def main() -> None:
         for clients in json.loads(f"[{options.clients}]"):
             loads = [(cluster, Load(cluster.leader, clients)) for cluster in (whole, spread)]
             for _, load in loads:
-                load.run(options.seconds / 2)                # its connections are made
+                load.run(options.seconds / 4)
             rounds = [[cluster.measure(load, options.seconds) for cluster, load in loads]
                       for _ in range(options.rounds)]
             for at, (name, unit) in enumerate((("the busiest node", " us"), ("all nodes", " us"), ("rate", "/s"))):
