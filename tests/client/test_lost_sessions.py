@@ -137,7 +137,7 @@ def test_a_query_that_has_written_is_not_said_to_have_had_no_effect(served: Serv
 
 
 def test_nor_when_the_server_stays_away(served: Served, relay: Relay, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def refuse(_self: object) -> None:
+    async def refuse(_self: object, **_: bool) -> None:
         raise ConnectionLost
 
     with phantomdb.connect(relay.url) as db:
