@@ -152,6 +152,7 @@ def test_only_the_secret_cancels(db: phantomdb.Database, port: int) -> None:
     def cancel(key: bytes) -> None:
         with socket.create_connection(("127.0.0.1", port), PATIENCE_S) as line:
             line.sendall(message(b"", struct.pack(">I", 80877102) + key))
+            line.shutdown(socket.SHUT_WR)                    # as a pooler does, which waits for nothing
             assert line.recv(1) == b""
 
     with closing(Wire(port)) as client, ThreadPoolExecutor() as pool:

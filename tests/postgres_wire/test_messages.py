@@ -145,6 +145,10 @@ SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
         data(b"4\n5") + FLUSH + data(b"\n6\n") + COPY_DONE, (query("COPY t (id) FROM STDIN BINARY"), "G"),
         data(ROW[:7]) + data(ROW[7:]) + data(b"\xff\xff") + COPY_DONE, (run("COPY t (id) FROM STDIN") + SYNC, "G"),
         data(b"10\n\\.\n") + COPY_DONE + SYNC, query(ALL)],
+    "COPY fires a trigger once": [
+        query("CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE NOTICE 'a'; RETURN NULL; END $$;"
+              "CREATE TRIGGER f AFTER INSERT ON t FOR EACH STATEMENT EXECUTE FUNCTION f()"),
+        (query("COPY t (id) FROM STDIN"), "G"), data(b"4\n") + COPY_DONE],
     "COPY that fails": [
         query("COPY t (nothing) FROM STDIN"), (query("DELETE FROM t; COPY t (id) FROM STDIN; SELECT 1"), "G"),
         data(b"4\n") + message(b"f", texts("no more")), data(b"late\n") + COPY_DONE + COUNT,

@@ -72,6 +72,10 @@ def opened(path: str, mode: str = "rb", report: Report | None = None) -> IO[byte
 def spooled(file: IO[bytes], folder: str | None = None) -> Iterator[str]:
     """The path of a temporary copy of the rest of `file`, because most formats are read more than once. The copy is
     unlinked, so nothing is left behind if the program is killed."""
+    if type(file) is io.BufferedRandom and type(file.raw) is io.FileIO and not file.tell():    # it is one already
+        file.flush()
+        yield f"/proc/self/fd/{file.fileno()}"
+        return
     with tempfile.TemporaryFile(dir=folder) as copy:
         shutil.copyfileobj(file, copy, BLOCK_BYTES)
         copy.flush()

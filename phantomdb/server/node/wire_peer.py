@@ -88,9 +88,9 @@ class WirePeer(Sender):
         with self._mutex:
             if not data:
                 # A plug-in's client may close its output and then read, as netcat does. If it is gone altogether, the
-                # loop calls again in spite of the pause.
-                awaits_answer = self._plugin is not None and not self._is_hosted and not self.is_paused and (
-                    self.is_answering or self.has_unsent)
+                # loop calls again in spite of the pause. A session of a hosted one ends at once, and its statement too.
+                awaits_answer = self._plugin is not None and not (self._is_hosted and self._is_admitted) and (
+                    not self.is_paused) and (self.is_answering or self.has_unsent)
                 if awaits_answer:
                     self._set_paused(True)
                 return awaits_answer
