@@ -32,8 +32,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 _common_tables = count(1 << 32)          # numbers above those that a binder assigns
-# What the size and the contents of tables can be told from.
-_FIGURES = ("pg_catalog.pg_stat", "pg_catalog.pg_sequences")
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,9 +118,6 @@ class Guard:
                 return self._scan(part, reading)
             if isinstance(part, plan.ViewScan):
                 return self._view(part, reading)
-            if isinstance(part, plan.VirtualTable) and part.name.startswith(_FIGURES):
-                self._has_barriers = True
-                return self._figures(part)
             return part
 
         return transform(tree, guarded)
@@ -165,7 +160,7 @@ class Guard:
             raise InsufficientPrivilege("permission denied for a view that has been dropped")
         if reading.is_written:
             self.rights.require_use(view)
-        self.rights.require("select", view, [item.stored for item in scan.columns if item.column.id in reading.named])
+        self._require_view("select", view, [item.stored for item in scan.columns if item.column.id in reading.named])
         self._require_views_below(view)
         query = renumbered(view.query, plan.extra_column, _common_tables.__next__)
         if scan.as_of is not None:
@@ -177,6 +172,11 @@ class Guard:
         return barrier(plan.Project(tree, tuple([plan.Item(item.column, query.columns[item.stored - 1])
                                                  for item in scan.columns])))
 
+    def _require_view(self, privilege: str, view: View, positions: Iterable[int]) -> None:
+        self.rights.require(privilege, view, positions)
+        self.rights.require_whole(view)
+        self._used.update(view.depends_on if view.partition else ())
+
     def _is_owners(self, view: View) -> bool:
         """A temporary view is its session's own, which need not be the admin's."""
         return self.catalog.schema_by_id(view.schema).name != TEMPORARY_SCHEMA
@@ -185,23 +185,10 @@ class Guard:
         """A view's query contains those of the views that it names, and so does not tell what it reads of them."""
         self._used.add(view.id)
         for number, positions in view.reads:
-            self.rights.require("select", self.catalog.view(number), positions)
+            self._require_view("select", self.catalog.view(number), positions)
         for number in view.depends_on:
             if isinstance(below := self.catalog.get(number), View):
                 self._require_views_below(below)
-
-    def _figures(self, node: plan.VirtualTable) -> plan.Node:
-        """Statistics are about all rows. Tables that have a row for each table leave out those with hidden rows."""
-        named = {item.column.name: item.column for item in node.columns}
-        schema = named.get("schemaname")
-        name = named.get("relname") or named.get("tablename") or named.get("sequencename")
-        if schema is None or name is None:
-            return node
-        shown = [plan.Call(BOOL, "and", (
-            plan.Call(BOOL, "=", (schema, plan.Literal(schema.type, self.catalog.objects[item.schema].name))),
-            plan.Call(BOOL, "=", (name, plan.Literal(name.type, item.name)))))
-            for item in self.catalog.objects.values() if self.rights.hides_figures_of(item)]
-        return barrier(plan.Filter(node, plan.Call(BOOL, "not", (_any(shown),))))
 
     # ---------------------------------------------------------------- changes
 
@@ -244,7 +231,7 @@ class Guard:
             self._used.add(current.id)
             positions = shown_rows(current).positions()
             for privilege, columns in needs if is_own else ():
-                self.rights.require(privilege, current, [positions.get(column, -1) for column in columns])
+                self._require_view(privilege, current, [positions.get(column, -1) for column in columns])
             is_own = current.is_invoker or not self._is_owners(view)
             above, current = current, view_below(self.catalog, current)
             if is_own and any(privilege == "select" for privilege, _ in needs):          # of all that the view names

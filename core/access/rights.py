@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from typing import TYPE_CHECKING, Any, TypeGuard
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.objects import (
     DEFAULT_SCHEMA, Database, Function, Grant, Policy, RoleDefinition, Schema, Securable, Sequence, Table, View,
@@ -74,7 +74,7 @@ class Rights:
     def __init__(self, catalog: Catalog, role: AnyRole) -> None:
         inherited = memberships(catalog, str(role), only_inherited=True)
         own = inherited[str(role)]
-        if own is None and isinstance(role, str):
+        if own is None and isinstance(role, str) and role != PUBLIC:
             raise InsufficientPrivilege(f'role "{role}" does not exist')
         self.role, self._objects = role, catalog.objects
         self.names = frozenset((*inherited, PUBLIC))
@@ -161,9 +161,9 @@ class Rights:
         return not self.is_limited or (not self.has_policies(table) and self.may("select", table)
                                        and self.may_use(table))
 
-    def hides_figures_of(self, item: object) -> TypeGuard[Table | Sequence]:
+    def hides_figures_of(self, item: Table | Sequence) -> bool:
         """Whether the statistics of the object, or its last value, would tell the role something new."""
-        return not self.sees_all(item) if isinstance(item, Table) else isinstance(item, Sequence) and not (
+        return not self.sees_all(item) if isinstance(item, Table) else not (
             self.may("select", item) or self.may("usage", item))
 
     def is_free_in(self, table: Table) -> bool:
@@ -176,6 +176,13 @@ class Rights:
         """Refuses plans and estimates, which tell of hidden rows. `tables`: those that they are about; None: any."""
         if self.is_limited and (isinstance(self.role, str) or tables is None or not all(map(self.sees_all, tables))):
             raise InsufficientPrivilege(f'permission denied: {what} would tell role "{self.role}" of hidden rows')
+
+    def require_whole(self, view: View) -> None:
+        """Refuses a partition by its name where policies apply, since these are those of the partitioned table."""
+        root = view.partition and self._objects[view.partition.root]
+        if isinstance(root, Table) and self.has_policies(root):
+            raise InsufficientPrivilege(f"permission denied for partition {view.name}: it has row security, and is "
+                                        f"open only through table {root.name}", table=view.name)
 
     def require_past(self, table: Table | View, what: str) -> None:
         """Refuses earlier states, which may have rows that were hidden then or have been removed since."""

@@ -208,6 +208,7 @@ def attach(catalog: Catalog, parent: int, number: int, bound: Bound) -> Change:
     if source.is_flexible or source.materialized is not None or source.id == root.id:
         raise WrongObjectType(f'"{source.name}" cannot be a partition of "{catalog.relation(parent).name}"')
     _renumbered(source, root)
+    _require_no_policies(source, root)
     if keys := catalog.referencing(number):
         raise FeatureNotSupported(f'foreign key "{keys[0][1].name}" would reference a partition; reference the '
                                   "partitioned table", table=source.name)
@@ -314,6 +315,7 @@ def altered(catalog: Catalog, number: int, apply: Callable[[Catalog], Change]) -
     if any(column.is_nullable and not other.is_nullable
            for column, other in zip(own.columns, root.columns, strict=True)):
         raise InvalidDefinition("the column is marked NOT NULL in the parent table", table=view.name)
+    _require_no_policies(own, root)
     assert view.partition is not None
     declared = change.catalog.with_object(_view(own, root, view.partition, view)).with_object(
         _declaring(catalog, root, own))
@@ -330,6 +332,12 @@ def altered(catalog: Catalog, number: int, apply: Callable[[Catalog], Change]) -
     work += [ValidateForeignKey(root.id, item.name) for item in root.foreign_keys
              if item.partition == number and item.is_valid and item.name not in valid]
     return Change(after.catalog, (*work, *after.work), change.created)
+
+
+def _require_no_policies(own: Table, root: Table) -> None:
+    if own.policies or (own.has_row_security and not root.has_row_security):
+        raise FeatureNotSupported(f'a partition has no row security of its own; define it on "{root.name}"',
+                                  table=own.name)
 
 
 def _stored_as(column: Column) -> object:

@@ -26,6 +26,7 @@ _MODULES = (
     "information_schema",
     "information_constraints",
     "information_routines",
+    "access",
 )
 
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from phantomdb.core.access.grants import PRIVILEGES
 from phantomdb.core.catalog.dependencies import uses_column
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Column, Domain, Function, Sequence, Table, View
 from phantomdb.core.catalog.system import definitions, lookup, oids
 from phantomdb.core.catalog.system.expressions import expression_text
-from phantomdb.core.catalog.system.ownership import owner_name
+from phantomdb.core.catalog.system.ownership import current_rights, owner_name
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import TYPES, UserType, type_oid
 from phantomdb.core.catalog.views import is_updatable
@@ -86,9 +87,12 @@ def _schemata(context: VirtualContext) -> Iterator[Row]:
 
 
 def _relations(context: VirtualContext) -> Iterator[tuple[str, Table | View]]:
-    """Tables and views, with the names of their schemas. The standard has no materialized views."""
+    """Tables and views on which the role has a right, with the names of their schemas. The standard has no
+    materialized views."""
+    rights = current_rights(context.catalog)
     return ((schema.name, item) for schema, item in context.directory.members
-            if isinstance(item, View) or (isinstance(item, Table) and item.materialized is None))
+            if (isinstance(item, View) or (isinstance(item, Table) and item.materialized is None))
+            and any(rights.may_any(name, context.catalog.relation(item.id)) for name in PRIVILEGES["table"]))
 
 
 @table("information_schema.tables", f"""{_TABLE}, table_type text, self_referencing_column_name name,
@@ -108,12 +112,16 @@ def _tables(context: VirtualContext) -> Iterator[Row]:
     identity_minimum text, identity_cycle text=NO, is_generated text=NEVER, generation_expression text, is_updatable
     text""")
 def _columns(context: VirtualContext) -> Iterator[Row]:
+    rights = current_rights(context.catalog)
     for _, item in _relations(context):
+        stored = context.catalog.relation(item.id)
         relation = named(context, "table", item) | {
             "is_updatable": yes(isinstance(item, Table) or is_updatable(item.query))}
         columns = context.columns(item) if isinstance(item, Table) else list(map(
             Column, range(1, len(item.column_names) + 1), item.column_names, item.column_types))
         for column in columns:
+            if not any(rights.may(name, stored, column.id) for name in PRIVILEGES["column"]):
+                continue
             row = relation | _typed(context, column.type) | {
                 "column_name": column.name, "ordinal_position": column.id, "dtd_identifier": str(column.id),
                 "is_nullable": yes(column.is_nullable)}

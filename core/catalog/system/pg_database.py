@@ -10,7 +10,7 @@ from phantomdb.core.catalog.system.definitions import expressions_of
 from phantomdb.core.catalog.system.extensions import EXTENSION_OF, EXTENSIONS
 from phantomdb.core.catalog.system.objects import Directory
 from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.catalog.system.ownership import owned
+from phantomdb.core.catalog.system.ownership import acl_of, owned
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 
 
@@ -28,20 +28,7 @@ def _namespaces(context: VirtualContext) -> Iterator[Row]:
     text[]""")
 def _databases(context: VirtualContext) -> Iterator[Row]:
     for database in context.catalog.databases():
-        yield {"oid": oid(database.id), "datname": database.name}
-
-
-@table("pg_catalog.pg_roles", """oid oid=10, rolname name, rolsuper bool=t, rolinherit bool=t, rolcreaterole bool=t,
-    rolcreatedb bool=t, rolcanlogin bool=t, rolreplication bool=f, rolconnlimit int=-1, rolpassword text=********,
-    rolvaliduntil timestamptz, rolbypassrls bool=t, rolconfig text[]""")
-def _roles(context: VirtualContext) -> Iterator[Row]:
-    yield {"rolname": context.user}
-
-
-@table("pg_catalog.pg_user", """usename name, usesysid oid=10, usecreatedb bool=t, usesuper bool=t, userepl bool=f,
-    usebypassrls bool=t, passwd text=********, valuntil timestamptz, useconfig text[]""")
-def _users(context: VirtualContext) -> Iterator[Row]:
-    yield {"usename": context.user}
+        yield {"oid": oid(database.id), "datname": database.name, "datacl": acl_of(context.catalog, database)}
 
 
 @table("pg_catalog.pg_am", "oid oid, amname name, amhandler regproc, amtype char=i")

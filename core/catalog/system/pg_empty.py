@@ -13,12 +13,10 @@ for _name, _definition in {
         amopopr oid, amopmethod oid, amopsortfamily oid""",
     "pg_amproc": """oid oid, amprocfamily oid, amproclefttype oid, amprocrighttype oid, amprocnum smallint, amproc
         regproc""",
-    "pg_auth_members": "roleid oid, member oid, grantor oid, admin_option bool",
     "pg_cast": "oid oid, castsource oid, casttarget oid, castfunc oid, castcontext char, castmethod char",
     "pg_conversion": """oid oid, conname name, connamespace oid, conowner oid, conforencoding int, contoencoding int,
         conproc regproc, condefault bool""",
     "pg_db_role_setting": "setdatabase oid, setrole oid, setconfig text[]",
-    "pg_default_acl": "oid oid, defaclrole oid, defaclnamespace oid, defaclobjtype char, defaclacl text[]",
     "pg_event_trigger": """oid oid, evtname name, evtevent name, evtowner oid, evtfoid oid, evtenabled char, evttags
         text[]""",
     "pg_foreign_data_wrapper": """oid oid, fdwname name, fdwowner oid, fdwhandler oid, fdwvalidator oid, fdwacl text[],
@@ -34,8 +32,6 @@ for _name, _definition in {
         oprjoin regproc""",
     "pg_opfamily": "oid oid, opfmethod oid, opfname name, opfnamespace oid, opfowner oid",
     "pg_parameter_acl": "oid oid, parname text, paracl text[]",
-    "pg_policy": """oid oid, polname name, polrelid oid, polcmd char, polpermissive bool, polroles oid[], polqual text,
-        polwithcheck text""",
     "pg_prepared_xacts": "transaction bigint, gid text, prepared timestamptz, owner name, database name",
     "pg_publication": """oid oid, pubname name, pubowner oid, puballtables bool, pubinsert bool, pubupdate bool,
         pubdelete bool, pubtruncate bool, pubviaroot bool""",

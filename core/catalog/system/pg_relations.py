@@ -15,7 +15,7 @@ from phantomdb.core.catalog.system import definitions, oids
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.objects import IndexEntry, has_default
 from phantomdb.core.catalog.system.oids import TYPE, oid
-from phantomdb.core.catalog.system.ownership import owned
+from phantomdb.core.catalog.system.ownership import acl_of, owned
 from phantomdb.core.catalog.system.pg_types import alignment_of, collation_of, storage_of
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import ANY_OID, TYPES, TypeRow, type_modifier, type_row
@@ -104,11 +104,13 @@ def _attributes(context: VirtualContext) -> Iterator[Row]:
         if isinstance(item, Table):
             inherited = {"attislocal": False, "attinhcount": 1} if context.directory.partition(item) else {}
             for number, column in enumerate(_columns(context, item), 1):
-                yield {"attrelid": oid(item.id), "attnum": number, **inherited, **_column(context, number, column)}
+                yield {"attrelid": oid(item.id), "attnum": number, **inherited, **_column(context, number, column),
+                       "attacl": partial(acl_of, context.catalog, item, number)}
             for entry in context.directory.indexes_by_table[item.id]:
                 yield from _fields(entry.oid, _index_fields(context.catalog, item, entry.index))
         elif isinstance(item, View):
-            yield from _fields(oid(item.id), zip(item.column_names, item.column_types, strict=True))
+            for number, row in enumerate(_fields(oid(item.id), zip(item.column_names, item.column_types, strict=True))):
+                yield row | {"attacl": partial(acl_of, context.catalog, item, number + 1)}
         elif isinstance(item, Composite):
             yield from _fields(oid(item.id), zip(item.names, item.types, strict=True))
         elif isinstance(item, Sequence):

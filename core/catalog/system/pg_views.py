@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 
 from phantomdb.core.catalog.objects import Sequence, Table, View
-from phantomdb.core.catalog.system import definitions
+from phantomdb.core.catalog.system import definitions, lookup
 from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.catalog.system.ownership import owner_name
+from phantomdb.core.catalog.system.ownership import current_rights, owner_name
 from phantomdb.core.catalog.system.pg_relations import has_triggers
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.query.context import current
@@ -53,7 +53,7 @@ def _indexes(context: VirtualContext) -> Iterator[Row]:
 
 def _last_value(sequence: Sequence) -> int | None:
     value, _, is_called = current().sequences.state(sequence.id)
-    return value if is_called else None
+    return value if is_called and not current_rights(lookup.catalog()).hides_figures_of(sequence) else None
 
 
 @table("pg_catalog.pg_sequences", """schemaname name, sequencename name, sequenceowner name, data_type regtype,

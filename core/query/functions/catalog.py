@@ -1,12 +1,12 @@
-"""Functions by which clients read the catalog: definitions as text, comments, rights.
+"""Functions by which clients read the catalog: definitions as text, comments.
 
-    pg_get_indexdef(oid)   pg_get_functiondef(oid)   obj_description(oid, 'pg_class')   has_table_privilege(...)
+    pg_get_indexdef(oid)   pg_get_functiondef(oid)   obj_description(oid, 'pg_class')
 
 They read the catalog of the statement (context.py).
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
@@ -20,14 +20,13 @@ from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.lookup import catalog as _catalog
 from phantomdb.core.catalog.system.lookup import relation as _relation
 from phantomdb.core.catalog.system.lookup import relation_oid as _regclass
-from phantomdb.core.catalog.system.lookup import schema_oid as _schema_oid
 from phantomdb.core.query import context
-from phantomdb.core.query.errors import UndefinedColumn, UndefinedObject, UndefinedTable
+from phantomdb.core.query.errors import UndefinedColumn, UndefinedTable
 from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.object_names import define as _define
-from phantomdb.core.query.functions.quoting import KEYWORDS, parse_ident
+from phantomdb.core.query.functions.quoting import KEYWORDS
 from phantomdb.core.query.functions.registry import FunctionKind, Like, Overload, Volatility, register
-from phantomdb.core.values import BIGINT, BOOL, INT, NAME, SMALLINT, TEXT, Type, array
+from phantomdb.core.values import BIGINT, BOOL, INT, NAME, TEXT, Type, array
 from phantomdb.core.values import OID as _OID
 
 
@@ -200,75 +199,9 @@ _define("pg_relation_is_publishable", (_OID,), BOOL, lambda number: _table(numbe
 _define("pg_describe_object", (_OID, _OID, INT), TEXT, _description, "the kind and the name of an object")
 _define("pg_my_temp_schema", (), _OID, lambda: lookup.find_schema("pg_temp") or 0,
         "the schema of the session's temporary objects, or 0")
-_define("pg_get_userbyid", (_OID,), NAME,
-        lambda oid: oids.OWNER_NAME if oid == oids.OWNER else f"unknown (OID={oid})", "the name of a role")
 _define("pg_encoding_to_char", (INT,), NAME, lambda number: "UTF8" if number == 6 else "", "the name of an encoding")
 _define("pg_char_to_encoding", (TEXT,), INT, lambda name: 6 if name.upper() in ("UTF8", "UTF-8") else -1,
         "the number of an encoding")
-
-
-# -------------------------------------------------------------------- rights
-
-_DEFAULT_RIGHTS = {"r": ("", "arwdDxt"), "s": ("", "rwU"), "d": ("Tc", "CTc"), "f": ("X", "X"), "n": ("", "UC"),
-                   "T": ("U", "U"), "l": ("U", "U")}     # of everybody, and of the owner
-
-
-def _default_rights(kind: str, _owner: int) -> list[str]:
-    owner = oids.OWNER_NAME
-    return [f"{role}={rights}/{owner}" for role, rights in zip(("", owner), _DEFAULT_RIGHTS.get(kind, ("", "")),
-                                                               strict=True) if rights]
-
-
-_define("acldefault", (TEXT, _OID), array(TEXT), _default_rights, "the rights on an object before any GRANT")
-
-
-def _require_relation(value: int | str) -> None:
-    if isinstance(value, str):
-        _regclass(value)
-
-
-def _require_schema(value: int | str) -> None:
-    if isinstance(value, str):
-        _schema_oid(value)
-
-
-def _require_database(value: int | str) -> None:
-    if isinstance(value, str) and _catalog().database(parse_ident(value)[-1]) is None:
-        raise UndefinedObject(f'database "{value}" does not exist')
-
-
-def _require_column(table: int | str, column: int | str) -> None:
-    relation = _relation(_regclass(table) if isinstance(table, str) else table)
-    names = [item.name for item in relation.columns] if isinstance(relation, Table) else \
-        list(relation.column_names) if isinstance(relation, View) else []
-    if relation is not None and isinstance(column, str) and column not in names:
-        raise UndefinedColumn(f'column "{column}" of relation "{relation.name}" does not exist')
-
-
-def _right(require: Callable[..., None], count: int) -> Callable[..., bool]:
-    """A has_..._privilege function. Its last argument is the right; the `count` before it name the object."""
-    def has(*arguments: Any) -> bool:
-        require(*arguments[-1 - count:-1])
-        return True
-    return has
-
-
-def _define_right(name: str, require: Callable[..., None], objects: Sequence[tuple[Type, ...]]) -> None:
-    for key_types in objects:
-        for user in ((), (TEXT,), (_OID,)):
-            _define(name, (*user, *key_types, TEXT), BOOL, _right(require, len(key_types)),
-                    "whether the user has the right")
-
-
-_ONE: Sequence[tuple[Type, ...]] = ((TEXT,), (_OID,))
-for _name in ("has_table_privilege", "has_any_column_privilege", "has_sequence_privilege"):
-    _define_right(_name, _require_relation, _ONE)
-_define_right("has_schema_privilege", _require_schema, _ONE)
-_define_right("has_database_privilege", _require_database, _ONE)
-_define_right("has_column_privilege", _require_column, [(table, column) for table in (TEXT, _OID)
-                                                        for column in (TEXT, SMALLINT)])
-for _name in ("has_function_privilege", "has_type_privilege", "has_tablespace_privilege", "pg_has_role"):
-    _define_right(_name, lambda _object: None, _ONE)
 
 
 # -------------------------------------------------------------------- sequences by id

@@ -108,10 +108,11 @@ NAMES = {
         pg_get_function_identity_arguments, pg_get_function_result, pg_get_function_sqlbody, pg_tablespace_location,
         obj_description, col_description, shobj_description, pg_get_keywords, pg_options_to_table, _pg_expandarray,
         pg_relation_is_publishable, pg_my_temp_schema, pg_describe_object, pg_encoding_to_char, pg_char_to_encoding,
-        pg_get_userbyid, acldefault, has_table_privilege, has_any_column_privilege,
-        has_sequence_privilege, has_schema_privilege, has_database_privilege, has_column_privilege,
-        has_function_privilege, has_type_privilege, has_tablespace_privilege, pg_has_role, nextval, currval,
-        setval"""),
+        nextval, currval, setval"""),
+    "privileges": _names("""
+        has_table_privilege, has_sequence_privilege, has_function_privilege, has_schema_privilege,
+        has_database_privilege, has_any_column_privilege, has_column_privilege, has_type_privilege,
+        has_tablespace_privilege, pg_has_role, row_security_active, pg_get_userbyid, acldefault, aclexplode"""),
     "sizes": _names("""
         pg_relation_size, pg_table_size, pg_indexes_size, pg_total_relation_size, pg_database_size, pg_size_pretty,
         pg_size_bytes, pg_column_size"""),

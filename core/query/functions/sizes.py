@@ -8,7 +8,9 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
 
+from phantomdb.core.access.rights import denied
 from phantomdb.core.catalog.system import lookup
+from phantomdb.core.catalog.system.ownership import current_rights
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.pattern import pattern
 from phantomdb.core.query import context
@@ -26,6 +28,8 @@ _SIZE = pattern(r"\s*([-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?)\s*([A-Za-z]*)\s
 
 def _bytes(table: Table) -> tuple[int, int]:
     """(bytes of the rows, bytes of the indexes)"""
+    if current_rights(lookup.catalog()).hides_figures_of(table):
+        raise denied(table)
     measure = context.current().measure
     if measure is None:
         return 0, 0

@@ -1,0 +1,163 @@
+"""What a role may do: has_table_privilege('member', 'note', 'SELECT'), pg_has_role(), aclexplode().
+
+Without a role they are about that of the running statement. For the oid of an object that does not exist they give
+NULL; for such a name they raise an error.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import Any
+
+from phantomdb.core.access.grants import PRIVILEGES
+from phantomdb.core.access.rights import Rights, column_ids, memberships, rights_of
+from phantomdb.core.access.roles import require_role
+from phantomdb.core.catalog.objects import Securable, Table, View
+from phantomdb.core.catalog.system import lookup, oids
+from phantomdb.core.catalog.system.ownership import current_rights, role_oids
+from phantomdb.core.query import context
+from phantomdb.core.query.errors import InvalidParameterValue, UndefinedColumn, UndefinedObject
+from phantomdb.core.query.functions.object_names import define, function_oid
+from phantomdb.core.query.functions.quoting import parse_ident
+from phantomdb.core.query.functions.registry import FunctionKind, Overload, Volatility, register
+from phantomdb.core.roles import PUBLIC, Role, role_named
+from phantomdb.core.values import BOOL, NAME, OID, SMALLINT, TEXT, Type, array
+
+_WITH_OPTION = (" with grant option", " with admin option")
+_NAMES = {letter: name.upper() for letters in PRIVILEGES.values() for name, letter in letters.items()}
+# Of everybody, and of the owner. Unlike in PostgreSQL, a function is not everybody's.
+_DEFAULT_RIGHTS = {"r": ("", "arwdDxt"), "s": ("", "rwU"), "d": ("c", "CTc"), "f": ("", "X"), "n": ("", "UC"),
+                   "T": ("U", "U"), "l": ("U", "U")}
+
+
+# -------------------------------------------------------------------- roles
+
+def _role_name(number: int) -> str:
+    user = context.current().user
+    names = {oids.hashed_oid("user", user): user} | {other: name for name, other in role_oids(lookup.catalog()).items()}
+    return names.get(number, f"unknown (OID={number})")
+
+
+def _rights(user: int | str | None) -> Rights:
+    """UndefinedObject."""
+    catalog = lookup.catalog()
+    name = _role_name(user) if isinstance(user, int) else user
+    if name is None or (name == context.current().user and name not in role_oids(catalog)):
+        return current_rights(catalog)
+    if name != PUBLIC:
+        require_role(catalog, name)
+    return rights_of(catalog, Role.ADMIN if name == oids.OWNER_NAME else role_named(name))
+
+
+def _asked(rights: Rights, text: str, known: Any) -> list[str]:
+    """The privileges in the text that the role can have: only the admin has an option. InvalidParameterValue."""
+    found = []
+    for written in map(str.strip, text.split(",")):
+        name = " ".join(written.lower().split())
+        plain = name.removesuffix(_WITH_OPTION[0]).removesuffix(_WITH_OPTION[1])
+        if (privilege := "temporary" if plain == "temp" else plain) not in known:
+            raise InvalidParameterValue(f'unrecognized privilege type: "{written}"')
+        found += [privilege] * (plain == name or rights.role is Role.ADMIN)
+    return found
+
+
+def _has_role(rights: Rights, role: int | str, text: str) -> bool:
+    name = _role_name(role) if isinstance(role, int) else role
+    if name == context.current().user and name not in role_oids(lookup.catalog()):
+        name = str(context.current().role)
+    require_role(lookup.catalog(), name)
+    return any(rights.role is Role.ADMIN or name in memberships(
+        lookup.catalog(), str(rights.role), only_inherited=asked == "usage")
+        for asked in _asked(rights, text, ("member", "usage")))
+
+
+# -------------------------------------------------------------------- objects
+
+def _database_oid(name: str) -> int:
+    if (database := lookup.catalog().database(parse_ident(name)[-1])) is None:
+        raise UndefinedObject(f'database "{name}" does not exist')
+    return oids.oid(database.id)
+
+
+def _has(kind: str, find: Callable[[str], int], may: Callable[[Rights, str, Any], bool], rights: Rights,
+         named: int | str, text: str) -> bool | None:
+    number = find(named) if isinstance(named, str) else named
+    asked, item = _asked(rights, text, PRIVILEGES[kind]), lookup.catalog().get(oids.id_of(number))
+    if isinstance(item, Securable):
+        return any(may(rights, privilege, item) for privilege in asked)
+    if oids.id_of(number) or not number:
+        return None
+    return rights.role is Role.ADMIN or not {"select", "usage", "execute"}.isdisjoint(asked)     # one of the system's
+
+
+def _may_any(rights: Rights, privilege: str, item: Securable) -> bool:
+    return rights.may_any(privilege, item) if isinstance(item, Table | View) else rights.may(privilege, item)
+
+
+def _has_column(rights: Rights, relation: int | str, column: int | str, text: str) -> bool | None:
+    item = lookup.relation(lookup.relation_oid(relation) if isinstance(relation, str) else relation)
+    if isinstance(item, Table | View) and not (isinstance(item, Table) and item.is_flexible):
+        names = item.column_names if isinstance(item, View) else [one.name for one in item.columns]
+        if isinstance(column, str) and column not in names:
+            raise UndefinedColumn(f'column "{column}" of relation "{item.name}" does not exist')
+        column = column_ids(item)[names.index(column)] if isinstance(column, str) else column
+        if column not in column_ids(item):
+            return None
+    return _has("column", lookup.relation_oid, partial(Rights.may, column=column if isinstance(column, int) else None),
+                rights, relation, text)
+
+
+def _called(has: Callable[..., bool | None], has_user: bool, *arguments: Any) -> bool | None:
+    return has(_rights(arguments[0] if has_user else None), *arguments[has_user:])
+
+
+def _define(name: str, has: Callable[..., bool | None], *columns: Type) -> None:
+    for user in ((), (TEXT,), (OID,)):
+        for named in (TEXT, OID):
+            define(name, (*user, named, *columns, TEXT), BOOL, partial(_called, has, bool(user)),
+                   "whether the role has one of the rights")
+
+
+for _kind, _find in (("table", lookup.relation_oid), ("sequence", lookup.relation_oid), ("function", function_oid),
+                     ("schema", lookup.schema_oid), ("database", _database_oid)):
+    _define(f"has_{_kind}_privilege", partial(_has, _kind, _find, Rights.may))
+_define("has_any_column_privilege", partial(_has, "column", lookup.relation_oid, _may_any))
+for _column in (TEXT, SMALLINT):
+    _define("has_column_privilege", _has_column, _column)
+_define("has_type_privilege", lambda rights, _type, text: bool(_asked(rights, text, ("usage",))))
+_define("has_tablespace_privilege", lambda rights, _space, _text: rights.role is Role.ADMIN)
+_define("pg_has_role", _has_role)
+
+
+def _has_policies(named: int | str) -> bool:
+    item = lookup.relation(lookup.relation_oid(named) if isinstance(named, str) else named)
+    return isinstance(item, Table) and current_rights(lookup.catalog()).has_policies(item)
+
+
+for _column in (TEXT, OID):
+    define("row_security_active", (_column,), BOOL, _has_policies, "whether policies apply to the role in a table")
+define("pg_get_userbyid", (OID,), NAME, _role_name, "the name of a role")
+
+
+# -------------------------------------------------------------------- lists of rights
+
+def _default_rights(kind: str, _owner: int) -> list[str]:
+    owner = oids.OWNER_NAME
+    return [f"{role}={rights}/{owner}" for role, rights in zip(("", owner), _DEFAULT_RIGHTS.get(kind, ("", "")),
+                                                               strict=True) if rights]
+
+
+def _exploded(items: list[str]) -> Iterator[tuple[int, int, str, bool]]:
+    numbers = role_oids(lookup.catalog()) | {"": 0}
+    for item in items:
+        written, _, letters = (item or "").rpartition("/")[0].rpartition("=")
+        role = written[1:-1].replace('""', '"') if written.startswith('"') else written
+        if role not in numbers or not letters or not _NAMES.keys() >= set(letters):
+            raise InvalidParameterValue(f'"{item}" is no item of a list of rights')
+        yield from ((oids.OWNER, numbers[role], _NAMES[letter], False) for letter in letters)
+
+
+define("acldefault", (TEXT, OID), array(TEXT), _default_rights, "the rights on an object before any GRANT")
+register(Overload("aclexplode", FunctionKind.TABLE, (array(TEXT),), TEXT, _exploded, volatility=Volatility.STABLE,
+                  summary="a row for each right in a list such as relacl",
+                  columns=(("grantor", OID), ("grantee", OID), ("privilege_type", TEXT), ("is_grantable", BOOL))))
