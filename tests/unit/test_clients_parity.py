@@ -55,7 +55,10 @@ def test_methods_and_arguments(here: type, there: type) -> None:
     for name in public(here) & public(there):
         if callable(method := getattr(here, name)) and not isinstance(method, type):
             arguments = taken(getattr(there, name))
-            assert arguments is None or arguments == taken(method), name
+            wanted = taken(method)
+            if (here, name) == (Database, "session"):        # a client's database and user are those of its address
+                wanted = ["role", "claims"]
+            assert arguments is None or arguments == wanted, name
 
 
 def test_what_is_not_there_names_something_else() -> None:

@@ -147,7 +147,7 @@ def test_columns_that_are_refused(column: str, state: str) -> None:
     "create extension x", "create type e as range (subtype = int)",
     "create function f() returns int language c as 'x'",
     "create trigger x before insert on item execute function f()",
-    "create role x", "create view v as select 1 with check option",
+    "create role x superuser", "create view v as select 1 with check option",
     "create schema authorization x",
     "create schema x authorization y", "create database x template main", "drop database x with (force)",
     "alter database main rename to x", "create table t as execute x"])

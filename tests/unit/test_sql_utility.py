@@ -217,7 +217,7 @@ def test_reset(sql: SqlSession) -> None:
     ("SET statement_timeout = 'soon'", e.InvalidParameterValue),
     ("SET statement_timeout = -1", e.InvalidParameterValue), ("SET row_security = maybe", e.InvalidParameterValue),
     ("SET extra_float_digits = 9", e.InvalidParameterValue), ("SET bytea_output = 'escape'", e.InvalidParameterValue),
-    ("SET datestyle = 'German'", e.FeatureNotSupported), ("SET ROLE x", e.FeatureNotSupported),
+    ("SET datestyle = 'German'", e.FeatureNotSupported), ("SET ROLE x", e.InvalidParameterValue),
     ("SET default_transaction_isolation = 'none'", e.InvalidParameterValue), ("SET timezone", e.SyntaxFailure),
     ("SET timezone =", e.SyntaxFailure), ("SET timezone = 'UTC' x", e.SyntaxFailure), ("SHOW", e.SyntaxFailure),
 ])

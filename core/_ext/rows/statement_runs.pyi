@@ -68,6 +68,10 @@ class GuardedRun(StatementRun):
     width: int
     def run(self, session: Any, parameters: Sequence[Any]) -> Any: ...
 
+class ComparedRead:
+    def __init__(self, get: Any, key: tuple[int, ...], compared: int, kind: type) -> None: ...
+    def read(self, core: Any, parameters: Sequence[Any], version: bytes | None) -> Any: ...
+
 class ValuesChange:
     """Writes the rows of VALUES by `write`, a RowChange.attempt. `is_raw`: the writer tests the parameters, not
     `fits`."""

@@ -219,6 +219,31 @@ cdef class GuardedRun(StatementRun):
         return self.inner.run(session, given if len(given) == self.width else given[:self.width])
 
 
+@cython.final
+cdef class ComparedRead:
+    """A read by key under a policy `column = value`. `get` gives that column last. `key`, `compared`: the positions of
+    the parameters. It gives up if the value is not a `kind`."""
+
+    cdef object get, kind
+    cdef tuple key
+    cdef Py_ssize_t compared
+
+    def __init__(self, get, tuple key not None, Py_ssize_t compared, kind):
+        self.get, self.key, self.compared, self.kind = get, key, compared, kind
+
+    def read(self, core, parameters, version):
+        cdef tuple row
+        value = parameters[self.compared]
+        if type(value) is not self.kind:
+            return None
+        found = self.get(core, (parameters[self.key[0]],) if len(self.key) == 1 else tuple(
+            [parameters[index] for index in self.key]), version)
+        if type(found) is list and found:
+            row = (<list> found)[0]
+            return [row[:len(row) - 1]] if row[len(row) - 1] == value else []
+        return found
+
+
 # -------------------------------------------------------------------- source rows
 
 @cython.final

@@ -4,9 +4,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from phantomdb.core.access.grants import PRIVILEGES, class_of
-from phantomdb.core.access.rights import Rights, rights_of
+from phantomdb.core.access.rights import Rights, grants_of, rights_of
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import CatalogObject, Grant, Securable, Table, View
+from phantomdb.core.catalog.objects import CatalogObject, Grant, Schema, Securable, Table, View
 from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, hashed_oid, oid
 from phantomdb.core.catalog.system.table import VirtualContext
 from phantomdb.core.query.context import current
@@ -35,11 +35,12 @@ def role_oids(catalog: Catalog) -> dict[str, int]:
 
 
 def acl_of(catalog: Catalog, item: CatalogObject, column: int = 0) -> list[str] | None:
-    """The rights on an object or its column; None before any GRANT."""
+    """The rights on an object or its column; None: those of acldefault()."""
     stored = catalog.get(item.id)                            # a partition is shown as a table
-    if not isinstance(stored, Securable) or stored.grants is None:
+    if not isinstance(stored, Securable) or (
+            stored.grants is None and not (isinstance(stored, Schema) and grants_of(stored))):
         return None
-    grants = [grant for grant in stored.grants if grant.column == column]
+    grants = [grant for grant in grants_of(stored) if grant.column == column]
     if column:
         return acl_items("column", grants) or None
     of_owner = [Grant(OWNER_NAME, privilege) for privilege in PRIVILEGES[class_of(stored)]]

@@ -8,14 +8,20 @@
 from __future__ import annotations
 
 from functools import partial
+from uuid import UUID
 
 from phantomdb.core._ext.rows.row_reads import RangeQuery
+from phantomdb.core._ext.rows.statement_runs import ComparedRead
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.fast.parts import NotFast, Preparer, SimpleScan, column_of, operand_of, simple_scan_of
 from phantomdb.core.query.fast.statements import FastRead, FastStatement, are_exact, read_by_key, values_of
-from phantomdb.core.query.planning.access import Access
+from phantomdb.core.query.planning.access import Access, choose
 from phantomdb.core.query.planning.optimizer import conjuncts
+from phantomdb.core.query.planning.rewrite import walk
+from phantomdb.core.values import BIGINT, INT, TEXT, Kind, Type
+
+_CLASSES: dict[Type, type] = {TEXT: str, INT: int, BIGINT: int, Type(Kind.UUID): UUID}   # where == is SQL's =
 
 
 class ReadPreparer(Preparer):
@@ -24,6 +30,8 @@ class ReadPreparer(Preparer):
             return self.join(query, query.plan, query.plan.input)
         simple = simple_scan_of(query.plan)
         layout = self.layout(simple.scan.table)
+        if (compared := self.compared(query, simple)) is not None:
+            return compared
         access = self.access(simple.scan, simple.conditions)
         reader = layout.reader(self.engine, [self.source(simple.sources[column.id]) for column in query.columns])
         equal = [operand_of(expression) for expression in access.equal]
@@ -37,6 +45,27 @@ class ReadPreparer(Preparer):
                           simple.limit, _is_reverse(layout.table, access, simple))
         used = [operand for operand in (*equal, low, high, simple.limit) if operand is not None]
         return FastRead(self.catalog, self.tag, are_exact(used), query, read)
+
+    def compared(self, query: plan.Query, simple: SimpleScan) -> FastStatement | None:
+        """A read by key under a policy such as `owner = claim`."""
+        if simple.limit is not None or not any(isinstance(part, plan.Limit) and part.is_barrier
+                                               for part in walk(query.plan)):
+            return None
+        match choose(self.catalog.table(simple.scan.table), simple.scan, simple.conditions):
+            case Access(is_unique=True, index=None, rest=[plan.Call(name="=", arguments=(
+                    plan.Column() as column, plan.Parameter() as value)) as test]) if (
+                    column.type == value.type and column.type in _CLASSES):
+                key = self.key(simple.scan, [condition for condition in simple.conditions if condition != test])
+            case _:
+                return None
+        indexes = [part.index for part in key if isinstance(part, plan.Parameter)]
+        if len(indexes) != len(key):
+            return None
+        stored = next(item.stored for item in simple.scan.columns if item.column.id == column.id)
+        reader = self.layout(simple.scan.table).reader(self.engine, [
+            self.source(number) for number in (*(simple.sources[column.id] for column in query.columns), stored)])
+        return FastRead(self.catalog, self.tag, True, query,
+                        ComparedRead(reader.get, tuple(indexes), value.index, _CLASSES[column.type]).read)
 
     @staticmethod
     def source(number: int) -> int:
