@@ -37,9 +37,11 @@ from phantomdb.core.catalog.keys import (
     statistics_key,
     upkeep_key,
 )
+from phantomdb.core.catalog.newer import newer_part
 from phantomdb.core.catalog.objects import CatalogObject, ForeignKey, Sequence, Table, TableStatistics
 from phantomdb.core.errors import CorruptionError, SnapshotTooOld
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.query.errors import FeatureNotSupported, QueryError
+from phantomdb.core.storage.limits import FORMAT_VERSION
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
@@ -168,7 +170,7 @@ class CatalogCache:
 
     def __init__(self, store: LocalStore, new_id: Callable[[], int]) -> None:
         self._keys = KeySpace(store.engine, CATALOG_PREFIX)
-        self._new_id = new_id
+        self._store, self._new_id = store, new_id
         self._mutex = threading.Lock()                           # guards the fields below
         self._recent: Bounded[int, Catalog] = Bounded(RECENT_COUNT)          # by version
         # Transactions that changed the catalog, each with its view of the catalog's rows.
@@ -209,10 +211,27 @@ class CatalogCache:
         """From here on the transaction sees `catalog`, derived from what at() returned; all others see it after the
         commit. If this raises, the transaction must be rolled back, at least to an earlier savepoint."""
         keys = TransactionKeySpace(transaction.core, CATALOG_PREFIX)
-        save(keys, self.at(transaction), catalog)
+        before = self.at(transaction)
+        self._require_format(before, catalog)
+        save(keys, before, catalog)
         with self._mutex:
             self._changing[transaction] = keys
         self._recent.put(catalog.version, catalog)
+
+    def _require_format(self, before: Catalog, catalog: Catalog) -> None:
+        """Raises the folder's format if the change needs that. FeatureNotSupported: some node may not read it."""
+        store = self._store
+        is_finalized = store.is_finalized()
+        if is_finalized and store.format == FORMAT_VERSION:
+            return
+        for item in filter(None, map(catalog.objects.get, catalog.objects.differences(before.objects))):
+            if (part := newer_part(encode(item))) is None:
+                continue
+            if not is_finalized:
+                raise FeatureNotSupported(f'the older version cannot read the definition of "{item.name}" ({part}): '
+                                          "upgrade all nodes, then run phantomdb cluster finalize")
+            store.raise_format(FORMAT_VERSION)
+            return
 
     def statistics(self, table: int) -> TableStatistics | None:
         """The latest results of ANALYZE."""

@@ -19,6 +19,7 @@ from phantomdb.core._ext.storage.files import CREATE, READ, FileSystem, PosixFil
 from phantomdb.core.errors import FileAlreadyExists, StorageError
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.file_names import CURRENT, is_ours, table_name, values_name
+from phantomdb.core.storage.limits import FORMAT_REPLICATED
 from phantomdb.core.storage.manifest import Manifest, format_of, write_format
 
 if TYPE_CHECKING:
@@ -56,7 +57,7 @@ def checkpoint(store: LocalStore, path: str | os.PathLike[str], since: str | os.
                     store.follow_options()
             if store.stored.version:
                 stored_options.write(files, target, store.stored)
-            write_format(files, target, format_of(tree))
+            write_format(files, target, max(format_of(tree), store.format if store.format > FORMAT_REPLICATED else 0))
             Manifest.begin(files, target, replace(tree, first_log_segment=0, value_files=alive)).close()
         except BaseException:
             with contextlib.suppress(StorageError):

@@ -10,7 +10,8 @@ from typing import Final
 from phantomdb.core._ext.storage import constants
 
 # ---- on disk: the version in the FORMAT file. Databases of a higher version are refused.
-FORMAT_VERSION: Final = 2
+FORMAT_VERSION: Final = 3
+FORMAT_REPLICATED: Final = 2             # of a node that has nothing newer; manifests know no higher one
 FORMAT_ALONE: Final = 1                  # of a database that was never replicated
 
 # ---- keys and values

@@ -229,7 +229,7 @@ def decode_edit(value: Any) -> Edit:
 
 def format_of(tree: Tree) -> int:
     """The oldest format that supports everything in the tree."""
-    return limits.FORMAT_ALONE if tree.log_start is None else limits.FORMAT_VERSION
+    return limits.FORMAT_ALONE if tree.log_start is None else limits.FORMAT_REPLICATED
 
 
 def _header(version: int) -> bytes:
@@ -318,13 +318,14 @@ def _check_version(version: int, path: str) -> None:
         raise CorruptionError(f"there is no format {version}", path=path)
 
 
-def check_format(file_system: FileSystem, directory: str) -> None:
-    """Raises NewerFormat or CorruptionError unless this version can read the database."""
+def check_format(file_system: FileSystem, directory: str) -> int:
+    """The folder's format. Raises NewerFormat or CorruptionError unless this version can read the database."""
     path = os.path.join(directory, FORMAT)
     first = file_system.read_file(path)[:64].split(b"\n")[0]
     if not re.fullmatch(rb"[0-9]{1,9}", first):
         raise CorruptionError("the format marker is not readable", path=path, offset=0)
     _check_version(int(first), path)
+    return int(first)
 
 
 def _read_current(file_system: FileSystem, directory: str) -> str:

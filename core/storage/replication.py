@@ -12,7 +12,6 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.storage.replication import Replica, newest_entry
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.file_names import REPLACE
-from phantomdb.core.storage.manifest import write_format
 from phantomdb.core.storage.tree import Edit, LogStart, Tree
 
 if TYPE_CHECKING:
@@ -31,7 +30,7 @@ def replicate(store: StoreFiles) -> Replica:
     if start is None:
         store.control.sync_commits()
         start = LogStart(newest_entry(store.engine))
-        write_format(store.file_system, store.directory, limits.FORMAT_VERSION)
+        store.raise_format(limits.FORMAT_REPLICATED)
         store.manifest.append(Edit(log_start=start, last_ts=store.engine.visible_timestamp))
     return Replica(store.engine, start.index, max(start.index, store.tree.last_ts), COMMIT_WAIT_MS)
 

@@ -39,7 +39,9 @@ def commit_clock_ts() -> int:
 
 
 class LocalStore(StoreFiles):
-    """An open database."""
+    """An open database. `is_finalized` tells whether all nodes of its cluster read the newest format."""
+
+    is_finalized: Callable[[], bool] = staticmethod(lambda: True)
 
     def _open(self, options: Options) -> None:
         self.stored = stored_options.read(self.file_system, self.directory)

@@ -22,7 +22,7 @@ from phantomdb.core._ext.storage.table import TableHandle
 from phantomdb.core.errors import (CorruptionError, FileAlreadyExists, FileMissing, NodeFolder,
                                    StorageError)
 from phantomdb.core.storage.file_names import CURRENT, FORMAT, LOCK, NODE, REPLACE, numbered, table_name, values_name
-from phantomdb.core.storage.manifest import Manifest, database_exists, holds_files, orphans
+from phantomdb.core.storage.manifest import Manifest, check_format, database_exists, holds_files, orphans, write_format
 from phantomdb.core.options import Options
 from phantomdb.core.storage.term import Term
 from phantomdb.core.storage.tree import Edit, LogStart, TableMeta, Tree, ValueFileMeta, table_properties
@@ -106,6 +106,7 @@ class StoreFiles:
         else:
             self._require_no_files()
             self.manifest, tree = Manifest.create(self.file_system, self.directory, options, options.partitions or 1)
+        self.format = check_format(self.file_system, self.directory)
         self.options = options = replace(options, partitions=self.manifest.partitions)
         self.transaction_bytes = options.transaction_bytes
         self._require_files(tree)
@@ -142,6 +143,13 @@ class StoreFiles:
     @property
     def tree(self) -> Tree:
         return self.manifest.tree
+
+    def raise_format(self, version: int) -> None:
+        """Keeps the releases that do not know this format from opening the folder."""
+        with self.mutex:
+            if version > self.format:
+                write_format(self.file_system, self.directory, version)
+                self.format = version
 
     def path(self, name: str) -> str:
         return os.path.join(self.directory, name)

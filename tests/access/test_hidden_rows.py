@@ -16,8 +16,8 @@ SCHEMA = f"""
     CREATE TABLE t (id integer PRIMARY KEY, owner text NOT NULL, n integer, word text, secret integer);
     CREATE INDEX ON t (n); CREATE INDEX ON t (word); CREATE VIEW mine AS SELECT id, n, word FROM t WHERE owner = {SUB};
     CREATE ROLE member; GRANT SELECT (id, owner, n, word), UPDATE (n, word), DELETE ON t TO member;
-    GRANT SELECT ON mine TO member; ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON t USING (owner = {SUB})
-"""
+    GRANT SELECT ON mine TO member; ALTER TABLE t ENABLE ROW LEVEL SECURITY;
+    CREATE POLICY own ON t USING (owner = {SUB})"""
 CONDITIONS = ("id = {0}", "id > {0}", "n = {0}", "n < {0}", "100 / (n - {0}) > 1", "word::integer > {0}",
               "id = {0} AND 1 / 0 = n", "n + 2147483640 > {0}", "word LIKE 'x%'", "sqrt(n - 1) > 1", "n IS NULL",
               "id IN (SELECT n FROM t)", "n = (SELECT id FROM t WHERE n > {0})", "id = {0} AND word::date IS NULL")

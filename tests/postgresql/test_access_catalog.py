@@ -30,8 +30,7 @@ QUERIES = [
     "SELECT tablename, policyname, permissive, roles, cmd, qual, with_check FROM pg_policies",
     "SELECT polname, polcmd, polpermissive, cardinality(polroles) FROM pg_policy",
     "SELECT rolname, rolsuper, rolinherit, rolcanlogin, rolbypassrls FROM pg_roles WHERE rolname ~ '^r[_ ]'",
-    "SELECT pg_get_userbyid(roleid), member::regrole::text FROM pg_auth_members WHERE member::regrole::text ~ 'r[_ ]'"
-    " AND pg_get_userbyid(roleid) ~ '^r_'",
+    "SELECT pg_get_userbyid(roleid), member::regrole::text FROM pg_auth_members WHERE pg_get_userbyid(roleid) ~ '^r_'",
     "SELECT relname, relacl::text, relrowsecurity FROM pg_class WHERE relnamespace = 'app'::regnamespace",
     "SELECT attname, attacl::text FROM pg_attribute WHERE attacl IS NOT NULL AND attrelid > 16000",
     "SELECT nspacl::text FROM pg_namespace WHERE nspname = 'app'",
@@ -39,7 +38,8 @@ QUERIES = [
     "SELECT defaclobjtype, defaclacl::text FROM pg_default_acl",
     "SELECT a.privilege_type, a.grantee = 0 FROM pg_class, aclexplode(relacl) a WHERE relname = 'note'",
     f"SELECT grantee, table_name, privilege_type FROM information_schema.table_privileges WHERE {OF_NOTE}",
-    f"SELECT grantee, table_name, column_name, privilege_type FROM information_schema.column_privileges WHERE {OF_NOTE}",
+    f"""SELECT grantee, table_name, column_name, privilege_type FROM information_schema.column_privileges
+        WHERE {OF_NOTE}""",
     "SELECT table_name, column_name FROM information_schema.columns WHERE table_schema = 'app'",
     """SELECT rolname, has_table_privilege(rolname, 'app.note', 'select'), has_table_privilege(oid, 'app.note',
         'DELETE, truncate'), has_any_column_privilege(rolname, 'app.note', 'update'), has_column_privilege(rolname,
@@ -48,8 +48,8 @@ QUERIES = [
         has_function_privilege(rolname, 'app.one()', 'execute'), pg_has_role(rolname, 'r_staff', 'member'),
         pg_has_role(rolname, 'r_staff', 'usage'), has_table_privilege(rolname, 'app.note', 'insert with grant option')
         FROM pg_roles WHERE rolname ~ '^r[_ ]'""",
-    "SELECT has_table_privilege('public', 'app.note', 'insert'), row_security_active('app.note'), "
-    "has_table_privilege('app.note', 'update'), has_table_privilege(0::oid, 'select')"]
+    """SELECT has_table_privilege('public', 'app.note', 'insert'), row_security_active('app.note'),
+        has_table_privilege('app.note', 'update'), has_table_privilege(0::oid, 'select')"""]
 
 
 def shown(connection: psycopg.Connection[Any]) -> list[object]:

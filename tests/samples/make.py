@@ -2,6 +2,7 @@
 
     python make.py db && tar cJf format-N.tar.xz db          with that release, whose commit docs/formats.md names
     python make.py db replicated                             as the only node of a cluster: format 2
+    python make.py db rights                                 with roles, policies and partitions: format 3
 """
 import datetime
 import os
@@ -52,6 +53,13 @@ CREATE VIEW shop.best AS
     SELECT c.name, sum(s.price) AS price FROM shop.customer c JOIN shop.sale s ON s.customer = c.id GROUP BY c.name;
 CREATE SEQUENCE shop.ticket START 100 INCREMENT 5;
 """)
+if sys.argv[2:] == ["rights"]:
+    db.sql("""
+CREATE ROLE member; GRANT USAGE ON SCHEMA shop TO member; GRANT SELECT (id, name) ON shop.customer TO member;
+ALTER DEFAULT PRIVILEGES IN SCHEMA shop GRANT SELECT ON TABLES TO member;
+ALTER TABLE shop.customer ENABLE ROW LEVEL SECURITY;
+CREATE POLICY own ON shop.customer TO member USING (name = current_setting('request.jwt.claims')::jsonb ->> 'sub');
+CREATE TABLE day (n integer) PARTITION BY RANGE (n); CREATE TABLE early PARTITION OF day FOR VALUES FROM (0) TO (9)""")
 for number, name in enumerate(["Ada", "Grace", "Zoë"], 1):
     db.sql("INSERT INTO shop.customer (id, name, born) VALUES (?, ?, ?)",
            [number, name, datetime.date(1900 + number, 1, 2)])

@@ -123,7 +123,7 @@ def test_a_replicated_database_has_the_newer_format_until_it_stands_alone() -> N
     manifest.append(Edit(log_start=LogStart(9)))
     manifest.append(Edit(log_start=LogStart(12, 11, b"mark"), node_state=b"state"))
     tree = manifest.append(EDITS[1])
-    assert version() == limits.FORMAT_VERSION
+    assert version() == limits.FORMAT_REPLICATED
     assert (tree.log_start, tree.node_state) == (LogStart(12, 11, b"mark"), b"state")
     assert tree == reopened(files)
     manifest.roll()
@@ -494,7 +494,7 @@ def test_records_over_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize(("name", "text", "error"), [
-    ("FORMAT", b"3\nPhantomDB", NewerFormat), ("FORMAT", b"999999999", NewerFormat),
+    ("FORMAT", b"4\nPhantomDB", NewerFormat), ("FORMAT", b"999999999", NewerFormat),
     ("FORMAT", b"0\n", CorruptionError), ("FORMAT", b"", CorruptionError),
     ("FORMAT", b"one\n", CorruptionError), ("FORMAT", b"-1\n", CorruptionError),
     ("CURRENT", b"", CorruptionError), ("CURRENT", b"MANIFEST-000001", CorruptionError),

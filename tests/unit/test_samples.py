@@ -38,6 +38,14 @@ def test_a_released_database_opens_whole(sample: Path, tmp_path: Path) -> None:
         assert db.sql("SELECT nextval('shop.ticket') > 100").scalar() is True
 
 
+def test_released_rules_hold(tmp_path: Path) -> None:
+    unpack(SAMPLES[2], tmp_path)
+    with phantomdb.open(tmp_path / "db") as db:
+        member = db.session(role="member", claims={"sub": "Grace"})
+        assert member.sql("SELECT id FROM shop.customer").fetchall() == [(2,)]
+        assert db.sql("INSERT INTO day VALUES (1); TABLE early").fetchall() == [(1,)]
+
+
 def test_a_released_node_goes_on_as_one(tmp_path: Path) -> None:
     """Format 2 is that of replicated databases."""
     unpack(SAMPLES[1], tmp_path)

@@ -33,6 +33,7 @@ from phantomdb.cluster.transactions.service import Transactions
 from phantomdb.cluster.transport import Transport
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, NotLeader, PhantomError
+from phantomdb.core.storage.limits import FORMAT_VERSION
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
 from phantomdb.protocol.errors import NumberTaken
@@ -97,6 +98,7 @@ class Member:
         self.transactions = Transactions(self.groups)
         self.router = ClusterRouter(self.transactions, self.groups)
         self.router.attach(served.database.store)
+        served.database.store.is_finalized = self._is_finalized
         self._following = Following(self.transactions, self.node.root)
         self.leadership_changes = 0                          # how often it has begun or stopped leading a group
         self.node.watch(self._note_leadership)
@@ -152,6 +154,7 @@ class Member:
         before = served.database.store
         served.move(lambda: served.reopen(lambda: arrival.install(before)))
         self.router.attach(served.database.store)
+        served.database.store.is_finalized = self._is_finalized
         self.comparison.replaced()
         log.info("cluster", extra={"facts": {"node": self.replica, "is": "up to date by another node's tables"}})
         return served.database.store
@@ -342,6 +345,8 @@ class Member:
                 if self._addresses_changed.is_set():
                     self._connect()
                 self.router.attach(self.node.log.store)
+                if self._is_finalized():                     # the leader may then define what only this format has
+                    self.node.log.store.raise_format(FORMAT_VERSION)
                 self._resume_upkeep()
                 if self.node.root.is_leading:
                     self._spreading.tick()
@@ -351,6 +356,9 @@ class Member:
                     if raft.leading:
                         self.node.call(partial(membership.tend, self.identity.locations))
                         self._step_aside()
+
+    def _is_finalized(self) -> bool:
+        return self.node.raft.members.format >= formats.FORMAT_OF_GROUPS
 
     def _spread_tables(self, note: Callable[[str, int, int], object]) -> None:
         from phantomdb.core.tables.spreading import spread_tables

@@ -1,0 +1,46 @@
+"""What only format 3 of a folder may have in its catalog, since release 799e944 takes it for corruption."""
+from __future__ import annotations
+
+_CLASSES = frozenset({"RoleDefinition", "Grant", "DefaultGrant", "Policy", "Partitioning", "Bound", "Partition",
+                      "Composite", "plan.ViewScan", "plan.PolicyCheck"})
+_FIELDS = {tag: frozenset(names.split()) for tag, names in {
+    "StoredExpression": "with_calls",
+    "Database": "grants default_grants extensions comment",
+    "Schema": "grants comment",
+    "IndexColumn": "operator_class",
+    "Index": "method partition is_primary comment",
+    "Check": "is_valid partition comment",
+    "ForeignKey": "is_valid partition condition comment",
+    "Trigger": "on_truncate is_enabled partition comment",
+    "Table": "is_populated grants has_row_security forces_row_security policies spread_by partitioning",
+    "View": "grants is_invoker is_barrier reads partition comment column_comments",
+    "Sequence": "grants declared_bits comment",
+    "Domain": "comment",
+    "FunctionParameter": "domain",
+    "Function": "language modes domains settings grants is_definer comment",
+    "Enumeration": "comment",
+    "Type": "composite alias",
+    "plan.Scan": "is_invokers",
+    "plan.Limit": "is_barrier",
+    "plan.Insert": "policies view",
+    "plan.Update": "policies view",
+    "plan.Delete": "view",
+    "plan.Merge": "policies"}.items()}
+
+
+def newer_part(encoded: bytes) -> str | None:
+    """The name of such a class or field in an object as codec.py encodes it; None if it has none."""
+    from msgpack import unpackb
+    waiting = [unpackb(encoded, strict_map_key=False)]
+    while waiting:
+        item = waiting.pop()
+        if type(item) is dict:
+            waiting += item.values()
+        elif type(item) is list:
+            tag = item[0]
+            if tag in _CLASSES:
+                return str(tag)
+            if tag in _FIELDS and (found := _FIELDS[tag].intersection(item[1])):
+                return f"{tag}.{min(found)}"
+            waiting += item[1:]
+    return None

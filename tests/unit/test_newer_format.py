@@ -1,0 +1,34 @@
+"""A definition that the released version cannot read raises the folder's format, and waits for a cluster's finalize."""
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+import phantomdb
+from phantomdb.core.query.errors import FeatureNotSupported
+
+OLD = "CREATE TABLE t (id serial PRIMARY KEY, name text UNIQUE CHECK (name <> '')); CREATE VIEW v AS TABLE t"
+NEWER = ("CREATE ROLE member", "GRANT SELECT ON v TO PUBLIC", "ALTER TABLE t ENABLE ROW LEVEL SECURITY",
+         "CREATE TABLE p (n int) PARTITION BY RANGE (n)", "COMMENT ON VIEW v IS 'all'",
+         "CREATE TABLE h (n int PRIMARY KEY) PARTITION BY HASH (n)")
+
+
+def format_of(folder: Path) -> str:
+    return (folder / "FORMAT").read_text().split()[0]
+
+
+@pytest.mark.parametrize("text", NEWER)
+def test_it_raises_the_format_of_the_folder_and_its_copies(tmp_path: Path, text: str) -> None:
+    with phantomdb.open(tmp_path / "db", durability="none") as db:
+        db.store.is_finalized = lambda: False
+        db.sql(OLD)
+        with pytest.raises(FeatureNotSupported, match="cluster finalize"):
+            db.sql(text)
+        del db.store.is_finalized
+        db.sql("CREATE INDEX ON t (name, id)")
+        assert format_of(tmp_path / "db") == "1"
+        db.sql(text)
+        db.checkpoint(tmp_path / "copy")
+    phantomdb.open(tmp_path / "db", replicated=True).close()
+    assert format_of(tmp_path / "db") == format_of(tmp_path / "copy") == "3"
