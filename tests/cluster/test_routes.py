@@ -14,7 +14,9 @@ from servers import Nearby, are_equal, eventually, spread
 import phantomdb
 import phantomdb.aio
 from phantomdb.cluster.transactions.coordinator import Coordinator
-from phantomdb.cluster.transactions.router import ClusterRouter
+from phantomdb.cluster.transactions.leadership import Leadership
+from phantomdb.cluster.transactions.requests import NoAnswer
+from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.query.errors import UniqueViolation
 from phantomdb.protocol.questions import ask, nodes_at
 
@@ -102,11 +104,11 @@ def test_tasks_of_asyncio_are_routed(cluster: list[Nearby], db: Any, trips: list
         runner.run(client.__aexit__(None, None, None))
 
 
-def test_a_routed_statement_has_its_errors_and_takes_no_thread(cluster: list[Nearby], db: Any, trips: list[object],
-                                                               monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_routed_statement_has_its_errors_and_needs_no_coordinator(db: Any, trips: list[object],
+                                                                    monkeypatch: pytest.MonkeyPatch) -> None:
     db.sql("CREATE TABLE item (id bigint PRIMARY KEY) PARTITION BY HASH (id)")
-    commit = ClusterRouter.commit
-    monkeypatch.setattr(ClusterRouter, "commit", lambda self, work: (trips.append(work), commit(self, work))[1])
+    commit = Coordinator.commit
+    monkeypatch.setattr(Coordinator, "commit", lambda self, work: (trips.append(work), commit(self, work))[1])
     until_routed(trips, lambda n: db.sql("INSERT INTO item VALUES (?)", [n]))
     for key in (1, 2, 3, "4"):
         with pytest.raises(UniqueViolation):
@@ -133,3 +135,22 @@ def test_a_client_follows_the_leaders_of_groups(cluster: list[Nearby], db: Any, 
             replica.call(lambda raft, now: raft.transfer(0, now))
     ask(nodes_at(cluster[0].address), "transfer", None)
     until_routed(trips, lambda n: db.sql("INSERT INTO item VALUES (?)", [n]))
+
+
+def test_a_commit_whose_group_changes_its_leader_takes_effect_once(db: Any, trips: list[object],
+                                                                   monkeypatch: pytest.MonkeyPatch) -> None:
+    def lose(_leadership: Leadership, _index: int) -> Future[None]:
+        monkeypatch.setattr(Leadership, "committed", committed)
+        lost: Future[None] = Future()
+        lost.fail(NoAnswer())
+        return lost
+
+    committed, add = Leadership.committed, "UPDATE item SET n = n + 1 WHERE id = ?"
+    db.sql("CREATE TABLE item (id bigint PRIMARY KEY, n integer) PARTITION BY HASH (id)")
+    db.sql("INSERT INTO item VALUES (1, 0)")
+    until_routed(trips, lambda _: db.sql(add, [1]))
+    db.sql("UPDATE item SET n = 0")
+    for _ in range(3):
+        monkeypatch.setattr(Leadership, "committed", lose)
+        assert db.sql(add, [1]).row_count == 1
+    assert db.sql("SELECT n FROM item").fetchall() == [(3,)]

@@ -83,7 +83,6 @@ class Connection(Holder, QuickPeer, Protocol):
     message_bytes_max: int
 
     def admit(self) -> None: ...
-    def hang_up(self) -> None: ...
 
 
 class Calls(SessionCalls):

@@ -147,7 +147,7 @@ class NodeServer(ServerState):
         finally:
             self.changes.hand_over(events)
             if self.across_nodes is not None:
-                self.across_nodes.ask_for_tick()
+                self.across_nodes.hand_over()
 
     def _dismiss(self) -> float | None:
         """Drop the strangers whose time is over, and those beyond the limits; return how long the next one has left."""

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb.core._ext.rows.document_rows import STALE
 from phantomdb.core._ext.rows.row_reads import RangeQuery
+from phantomdb.core.errors import CommitUnknown, PhantomError
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
 from phantomdb.protocol._ext.quick_changes import QuickChanges
@@ -25,7 +26,6 @@ from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
-    from phantomdb.core.errors import PhantomError
     from phantomdb.protocol._ext.quick_answers import QuickAnswers
     from phantomdb.server.node.server_state import ServerState
     from phantomdb.server.node.session_calls import SessionCalls
@@ -38,6 +38,7 @@ class QuickPeer(Protocol):
 
     def written(self, answer: list[Any]) -> bytes: ...
     def finish(self, message: bytes) -> None: ...
+    def hang_up(self) -> None: ...
     def run_again(self, call: list[Any]) -> None: ...
 
 
@@ -135,9 +136,16 @@ class QuickCalls:
         message = peer.written([number, *answer])
 
         def done(error: PhantomError | None) -> None:
-            peer.finish(message if error is None else peer.written([number, *Failure(described(error)).wire()]))
+            if error is None:
+                peer.finish(message)
+            elif not isinstance(error, CommitUnknown):
+                peer.run_again(call)
+            else:
+                if receipts is not None:                     # the client comes again, and its receipt tells
+                    peer.hang_up()
+                peer.finish(peer.written([number, *Failure(described(error)).wire()]))
 
-        if not self._across_nodes.commit(transaction, done, partial(peer.run_again, call)):
+        if not self._across_nodes.commit(transaction, done):
             return False
         self._answers.is_ready, self._answers.is_busy = False, True
         return True

@@ -7,7 +7,6 @@ import threading
 import time
 from typing import TYPE_CHECKING
 
-from phantomdb.server.node.across_nodes import AcrossNodes
 from phantomdb.server.node.changes import Changes
 from phantomdb.server.node.sessions import Sessions
 from phantomdb.server.node.workers import Workers
@@ -18,6 +17,7 @@ if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.cluster.home import Home
+    from phantomdb.server.node.across_nodes import AcrossNodes
 
 STRANGER_S = 10.0                        # the time to say hello
 
@@ -34,7 +34,10 @@ class ServerState:
         self.submit = self.pool.submit
         self.changes = Changes(database.store.engine, database.store.replica if has_quick_path else None)
         member = None if home is None else home.member
-        self.across_nodes = AcrossNodes(member) if member is not None and has_quick_path else None
+        self.across_nodes: AcrossNodes | None = None
+        if member is not None and has_quick_path:
+            from phantomdb.server.node import across_nodes   # it loads the cluster's modules
+            self.across_nodes = across_nodes.AcrossNodes(member)
         self._epoll = select.epoll()
         self._mutex = threading.Lock()                       # guards the next two; in both the oldest is first
         self._strangers: dict[socket.socket, float] = {}     # deadline for each pending hello
