@@ -16,8 +16,8 @@ from typing import IO, TYPE_CHECKING, cast
 
 from phantomdb.core.errors import DatabaseClosed, FeedLost, NotLeader, PhantomError
 from phantomdb.core.query.errors import (
-    DuplicateCursor, DuplicateStatement, FeatureNotSupported, NotInThatState, SessionTerminated, StatementCancelled,
-    SyntaxFailure, TransactionAborted, UndefinedCursor, UndefinedStatement,
+    DuplicateCursor, DuplicateStatement, FeatureNotSupported, IntegrityViolation, NotInThatState, SessionTerminated,
+    StatementCancelled, SyntaxFailure, TransactionAborted, UndefinedCursor, UndefinedStatement,
 )
 from phantomdb.frontends.postgres import copying
 from phantomdb.frontends.postgres._ext.fields import read_bind
@@ -26,7 +26,7 @@ from phantomdb.frontends.postgres.messages import (
     BIND_COMPLETE, CLOSE_COMPLETE, COPY_DONE, EMPTY_QUERY, INT32, PARSE_COMPLETE, SUSPENDED, UINT16, UINT32, Fields,
     ProtocolViolation, message,
 )
-from phantomdb.frontends.postgres.portals import Portal, Prepared, adopted, require_types
+from phantomdb.frontends.postgres.portals import Portal, Prepared, TextFormats, adopted, require_types
 from phantomdb.frontends.postgres.quick import Quick
 from phantomdb.frontends.postgres.reports import Reports
 from phantomdb.frontends.sql.statements import Statement, Statements
@@ -55,6 +55,7 @@ class Backend:
         self._sql.start_with(defaults)
         self._reports = Reports(self._sql, output)
         self._portals: dict[str, Portal] = {}
+        self._text_formats = TextFormats(self._sql)
         self.quick = Quick(host, self._sql, self._portals)
         self._text, self._script = "", deque[Statement]()    # of the Query that runs, and what is left of it
         self._incoming: copying.Incoming | None = None
@@ -105,8 +106,9 @@ class Backend:
         self._drop_copy()
         self._script.clear()
         self._reports.notices()
+        schema = self._sql.schema_of(error.table) if isinstance(error, IntegrityViolation) and error.table else None
         self._sql.fail()
-        self._output.error(error)
+        self._output.error(error, schema=schema)
 
     def ready(self) -> None:
         """Sends ReadyForQuery."""
@@ -163,15 +165,12 @@ class Backend:
     def _run_simple(self, statement: Statement, is_whole: bool) -> None:
         if self._begin_copy(statement):
             return
-        sql, formats = self._sql, TEXT_FORMAT
+        sql = self._sql
         result = sql.run_text(self._text, statement) if is_whole else sql.run_part(
             self._text, statement, is_last=self._is_last)
-        if result.tag == "FETCH" and sql.fetches_binary(statement):
-            formats = BINARY_FORMAT
-        has_rows = result.has_rows or (result.tag == "SELECT" and sql.is_query(statement))
-        form = RowFormat((result.names, result.types) if has_rows else None, formats, self._output.encoding)
+        form = self._text_formats.of(statement, result, self._output.encoding)
         self._reports.notices()
-        if has_rows:
+        if has_rows := form.columns is not None:
             self._output.put(form.head)
         self._complete(statement, result, self._send(form, result.fetchmany) if has_rows else result.row_count)
         if is_whole:
@@ -239,7 +238,7 @@ class Backend:
         reader, description = prepared.reader(formats[0], len(raw), encoding), prepared.described(sql)
         with self._converting(prepared.needs_context):
             values = reader.read(raw)
-        form = prepared.row_format(formats[1], encoding)
+        form = prepared.row_format(sql, formats[1], encoding)
         if (deeper := prepared.for_values(sql, values)) is not None:
             description, form = deeper, RowFormat(deeper.columns, formats[1], encoding)
         portal = Portal(prepared, description, values, form, formats)
@@ -277,7 +276,7 @@ class Backend:
             prepared = self._statement(name)
             prepared.described(self._sql)
             return message(b"t", UINT16.pack(len(prepared.oids)) + b"".join(map(UINT32.pack, prepared.oids))) + (
-                prepared.row_format(TEXT_FORMAT, self._output.encoding).head)
+                prepared.row_format(self._sql, TEXT_FORMAT, self._output.encoding).head)
 
         self._output.put(self._host.run("describe", describe, "control"))
 

@@ -59,7 +59,7 @@ class Fields:
             raise ProtocolViolation
 
 
-def error_response(error: Exception, severity: str = "ERROR", encoding: str = "utf-8") -> bytes:
+def error_response(error: Exception, severity: str, encoding: str, schema: str | None = None) -> bytes:
     """The field for PostgreSQL's routine has our own code of the error."""
     if isinstance(error, PhantomError):
         state, text, code = _STATES.get(error.code) or sqlstate_of(error), str(error), error.code
@@ -67,7 +67,7 @@ def error_response(error: Exception, severity: str = "ERROR", encoding: str = "u
         state, text, code = "XX000", f"{type(error).__name__}: {error}", PhantomError.code
     more = {letter: getattr(error, name, None) for letter, name in (
         ("D", "detail"), ("H", "hint"), ("P", "position"), ("t", "table"), ("c", "column"), ("n", "constraint"))}
-    return _report(b"E", {"S": severity, "V": severity, "C": state, "M": text, **more,
+    return _report(b"E", {"S": severity, "V": severity, "C": state, "M": text, "s": schema, **more,
                           "R": getattr(error, "routine", code)}, encoding)
 
 

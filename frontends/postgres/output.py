@@ -26,8 +26,8 @@ class Output:
         """A message that consists of texts."""
         self.data += message(letter, head + "\0".join([*texts, ""]).encode(self.encoding))
 
-    def error(self, error: Exception, severity: str = "ERROR") -> None:
-        self.data += error_response(error, severity, self.encoding)
+    def error(self, error: Exception, severity: str = "ERROR", schema: str | None = None) -> None:
+        self.data += error_response(error, severity, self.encoding, schema)
 
     def take(self) -> bytes:
         data = bytes(self.data)

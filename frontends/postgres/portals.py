@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.query.values.binary import shown_oid
 from phantomdb.core.values import Kind, Type
-from phantomdb.frontends.postgres.formats import RowFormat, depends_on_settings, type_for, value_reader
-from phantomdb.frontends.postgres.messages import ProtocolViolation, ResultTypeChanged
-from phantomdb.frontends.sql.statements import (
-    Columns, Cursor, Description, PreparedStatement, Statement, Statements, origins,
+from phantomdb.frontends.postgres.formats import (
+    BINARY_FORMAT, TEXT_FORMAT, RowFormat, depends_on_settings, type_for, value_reader,
 )
+from phantomdb.frontends.postgres.messages import ProtocolViolation, ResultTypeChanged
+from phantomdb.frontends.sql.statements import Columns, Cursor, Description, PreparedStatement, Statement, Statements
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import Result
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.postgres._ext.quick_queries import Known
 
 FORMATS_MAX = 16                         # kept for a statement
+PLANS_MAX = 256                          # whose formats a session keeps for simple queries
 
 
 class Prepared(PreparedStatement):
@@ -84,13 +85,14 @@ class Prepared(PreparedStatement):
         """One for UTF-8 that refuses arrays for which for_values() has another description."""
         return value_reader(self.types, self.oids, formats, "utf-8", keeps_types=True)
 
-    def row_format(self, formats: bytes, encoding: str) -> RowFormat:
+    def row_format(self, sql: Statements, formats: bytes, encoding: str) -> RowFormat:
         """Of the last result of described()."""
         if (form := self._formats.get((formats, encoding))) is None:
             if len(self._formats) == FORMATS_MAX:
                 self._formats.clear()
+            columns = self._description.columns
             form = self._formats[formats, encoding] = RowFormat(
-                self._description.columns, formats, encoding, origins(self._description))
+                columns, formats, encoding, None if columns is None else sql.origins(columns[0]))
         return form
 
 
@@ -119,3 +121,24 @@ class Portal:
         self.result: Result | None = None
         self.awaits_cursor = False                           # it is a named query that has not run yet
         self.cursor: Cursor | None = None
+
+
+class TextFormats:
+    """The formats of a session's simple queries. The results of one plan share their `names`, and so one format."""
+
+    def __init__(self, sql: Statements) -> None:
+        self._sql = sql
+        self._no_rows = RowFormat(None, TEXT_FORMAT, "utf-8")
+        self._known: dict[tuple[int, str], RowFormat] = {}   # each keeps its names alive
+
+    def of(self, statement: Statement, result: Result, encoding: str) -> RowFormat:
+        sql, columns, key = self._sql, (result.names, result.types), (id(result.names), encoding)
+        if not (result.has_rows or (result.tag == "SELECT" and sql.is_query(statement))):
+            return self._no_rows
+        if result.tag == "FETCH" and sql.fetches_binary(statement):
+            return RowFormat(columns, BINARY_FORMAT, encoding)
+        if (form := self._known.get(key)) is None or form.columns != columns:
+            if len(self._known) == PLANS_MAX:
+                self._known.clear()
+            form = self._known[key] = RowFormat(columns, TEXT_FORMAT, encoding, sql.origins(result.names))
+        return form

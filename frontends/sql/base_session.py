@@ -234,7 +234,13 @@ class BaseSqlSession(ABC):
             fast = prepare(bound, self.session.executor.prepared, catalog, tag, used,
                            is_typed=is_typed or queries.variables is not None)
             obstacle = fast_paths.obstacle_in(bound) if fast is None else None
+        if isinstance(tree, plan.Query):
+            self._plans.queries.put(id(tree.names), tree)
         return BoundStatement(bound, keys, tag, used, fast, obstacle, catalog.version, fields.versions)
+
+    def query_with(self, names: tuple[str, ...]) -> plan.Query | None:
+        """The query whose result has this very tuple of names, if it was bound lately."""
+        return self._plans.queries.get(id(names))
 
     def names_then(self, past: Mapping[int, Catalog], fields: CollectionFields) -> dict[int, Names]:
         return {location: Names(then, self.session.name, self.session.search_path, fields)

@@ -134,11 +134,8 @@ def describe(sql: BaseSqlSession, statement: Statement, parameters: tuple[Type, 
     return Description(statement, parameters, _columns(bound.statement), bound, sql.session.scope)
 
 
-def origins(description: Description) -> list[tuple[int, int]] | None:
+def origins(query: plan.Query) -> list[tuple[int, int]]:
     """For each column of a query, the oid of its table and its number there; zeros if it is computed."""
-    query = None if description.bound is None else description.bound.statement
-    if not isinstance(query, plan.Query):
-        return None
     parts = list(walk(query.plan))
     stored = {item.column.id: (oid(scan.table), item.source) for scan in parts if isinstance(scan, plan.Scan)
               for item in scan.columns if isinstance(item.source, int) and item.source > 0}

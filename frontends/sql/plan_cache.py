@@ -50,6 +50,8 @@ class PlanCache:
         self._fast: Bounded[Any, FastStatements] = Bounded(CACHED_PATHS)
         # None: the statement has a plan for each way in which its parameters are equal
         self.bound: Bounded[Any, BoundStatement | None] = Bounded(CACHED_TEXTS)
+        # By the identity of their `names`, which their results have, too, whichever way they have run.
+        self.queries: Bounded[int, plan.Query] = Bounded(2 * CACHED_TEXTS)
         self.templates: Bounded[str, Template | None] = Bounded(self._room)            # by shape; None: seen once
 
     def fast(self, session: Session) -> FastStatements:

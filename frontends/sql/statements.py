@@ -34,7 +34,7 @@ from phantomdb.frontends.sql import cursors, descriptions, settings
 from phantomdb.frontends.sql.base_session import PreparedStatement
 from phantomdb.frontends.sql.cursors import Cursor
 from phantomdb.frontends.sql.datatypes import type_named
-from phantomdb.frontends.sql.descriptions import Columns, Description, origins
+from phantomdb.frontends.sql.descriptions import Columns, Description
 from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.parse import Statement, part, split
 
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.frontend import SqlSession
 
 __all__ = ["Columns", "CopyStream", "Cursor", "Description", "PreparedStatement", "Shortcut", "Statement", "Statements",
-           "lift", "origins"]
+           "lift"]
 
 _Control = Literal["", "begin", "end", "savepoint", "rollback to", "alone"]
 _CONTROLS: dict[str, _Control] = {
@@ -157,6 +157,19 @@ class Statements:
         """The statement as it would run now. A repeated call costs little."""
         self._require_usable(statement)
         return descriptions.describe(self._sql, statement, parameters)
+
+    def origins(self, names: tuple[str, ...]) -> list[tuple[int, int]] | None:
+        """The oid of the table and the number of each column, by the `names` of a query's result or description."""
+        query = self._sql.query_with(names)
+        return None if query is None else descriptions.origins(query)
+
+    def schema_of(self, table: str) -> str | None:
+        """The schema of the table that an error names; None if several have such a table."""
+        catalog = self.session.catalog
+        database = catalog.database(self.session.name)
+        found = [] if database is None else [
+            schema.name for schema in catalog.schemas(database.id) if catalog.find([schema.id], table) is not None]
+        return found[0] if len(found) == 1 else None
 
     def _require_usable(self, statement: Statement) -> None:
         if self.session.is_failed and _control(statement) not in ("end", "rollback to"):

@@ -84,10 +84,19 @@ def test_binary_copy_of_an_open_database(db: phantomdb.Database, both: tuple[Wir
     assert written.getvalue() == file
 
 
-def test_columns_name_their_tables(connect: Callable[..., psycopg.Connection[Any]]) -> None:
-    client = connect()
-    client.execute("CREATE TABLE t (gone integer, a integer, b text); ALTER TABLE t DROP gone")
-    result = client.execute("SELECT b, a + 1, c FROM (SELECT a AS c, * FROM t) s WHERE a > %s ORDER BY a", [0]).pgresult
-    a, b = client.execute("SELECT attrelid, attnum FROM pg_attribute WHERE attrelid = 't'::regclass "
+@pytest.mark.parametrize("cursor", [psycopg.Cursor, psycopg.ClientCursor], ids=["extended", "simple"])
+def test_columns_and_errors_name_their_tables(connect: Callable[..., psycopg.Connection[Any]], cursor: type) -> None:
+    client = connect(cursor_factory=cursor)
+    client.execute("CREATE SCHEMA own; CREATE TABLE own.t (gone integer, a integer PRIMARY KEY, b text);"
+                   "ALTER TABLE own.t DROP gone")
+    a, b = client.execute("SELECT attrelid, attnum FROM pg_attribute WHERE attrelid = 'own.t'::regclass "
                           "AND attname IN ('a', 'b') ORDER BY attname").fetchall()
-    assert result and [(result.ftable(place), result.ftablecol(place)) for place in range(3)] == [b, (0, 0), a]
+    for key in range(4):
+        for text, expected in (("SELECT b, a + 1, c FROM (SELECT a AS c, * FROM own.t) s WHERE a > %s", [b, (0, 0), a]),
+                               ("SELECT a, b FROM own.t WHERE a = %s", [a, b])):
+            result = client.execute(text, [key]).pgresult
+            assert result and [(result.ftable(at), result.ftablecol(at)) for at in range(result.nfields)] == expected
+    with pytest.raises(psycopg.errors.UniqueViolation) as caught:
+        client.execute("INSERT INTO own.t VALUES (%s), (%s)", [1, 1])
+    fields = caught.value.diag
+    assert (fields.schema_name, fields.table_name, fields.constraint_name) == ("own", "t", "t_pkey")
