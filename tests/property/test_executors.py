@@ -1,10 +1,11 @@
 """Row executor, vector executor and DuckDB alone give the same rows for the same queries.
 
 Hypothesis makes a few tables and queries on them (queries.py). Each query runs in every way there is: as it comes, by
-the vector executor, by the row executor where it takes the query, and, where the schema allows, on a plain DuckDB
-database with the same rows. All answers must be equal. An error is an answer, too, with one freedom: which rows an
-expression is evaluated for is the planner's choice (as in PostgreSQL), so where one way raises an error of the values
-(SQLSTATE class 22) the others need not.
+the vector executor over rows and over column copies, by the row executor where it takes the query, and, where the
+schema allows, on a plain DuckDB database with the same rows. All answers must be equal.
+
+An error is an answer, too, with one freedom: which rows an expression is evaluated for is the planner's choice (as in
+PostgreSQL), so where one way raises an error of the values (SQLSTATE class 22) the others need not.
 """
 from __future__ import annotations
 
@@ -25,6 +26,7 @@ from schemas import Table, literal_of
 import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.query.copies import keeper, making
 from phantomdb.core.query.errors import FeatureNotSupported, QueryError
 from phantomdb.core.query.values.json import write_json
 from phantomdb.core.values import Interval
@@ -32,14 +34,14 @@ from phantomdb.frontends.sql.frontend import SqlSession
 
 
 QUERIES_PER_SCHEMA = 6
-EXECUTORS = ("auto", "vector", "row")
+EXECUTORS = ("auto", "vector", "copy", "row")
 
 
 class Ways:
     """The databases that are asked, and what came of it."""
 
     def __init__(self, db: phantomdb.Database) -> None:
-        self.sql = SqlSession(db.session())
+        self.sql, self.copies = SqlSession(db.session()), db.queries.copies
         self.duck = duckdb.connect()
         self.duck.execute("SET default_null_order = 'nulls_last_on_asc_first_on_desc'")
         self.duck.execute("SET TimeZone = 'UTC'")
@@ -70,6 +72,7 @@ class Ways:
                 self.duck.execute(f"INSERT INTO {table.name} VALUES ({values})")
 
     def drop(self, tables: Sequence[Table]) -> None:
+        self.counts["copies read"] += sum(copy.served_count for copy in self.copies.all())
         self.sql.execute("SET phantomdb.executor = 'auto'")
         for table in tables:
             self.sql.execute(f"DROP TABLE IF EXISTS {table.name}")
@@ -77,7 +80,8 @@ class Ways:
 
     def answer(self, executor: str, text: str) -> Any:
         """Rows, or the error; None: the row executor leaves it to the other."""
-        self.sql.execute(f"SET phantomdb.executor = '{executor}'")
+        self.copies.is_allowed = executor == "copy"
+        self.sql.execute(f"SET phantomdb.executor = '{'vector' if executor == 'copy' else executor}'")
         try:
             return [tuple(map(plain, row)) for row in self.sql.execute(text).fetchall()]
         except FeatureNotSupported as error:
@@ -163,7 +167,11 @@ def _same_row(one: tuple[Any, ...], other: tuple[Any, ...]) -> bool:
 
 @pytest.fixture(scope="module")
 def ways() -> Iterator[Ways]:
-    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none", retention_s=0) as db:
+    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none", retention_s=0) as db, (
+            pytest.MonkeyPatch.context()) as patch:
+        patch.setattr(keeper, "FEWEST_ROWS", 0)
+        patch.setattr(keeper, "SCANS", 1)
+        patch.setattr(making, "WAIT_S", 600.0)
         made = Ways(db)
         yield made
         made.close()
@@ -185,6 +193,7 @@ def check(ways: Ways, data: st.DataObject, is_portable: bool) -> None:
 def require_a_good_part(counts: Counter[str]) -> None:
     """That the comparison is one: enough queries run by the row executor, few that end in errors."""
     assert counts["row"] > counts["queries"] / 5, counts
+    assert counts["copies read"] > counts["queries"] / 2, counts
     assert counts["rows"] > counts["queries"] * 0.8, counts
     assert counts["refused by DuckDB"] < counts["queries"] * 0.05, counts
 
