@@ -13,7 +13,7 @@ from phantomdb.core.catalog.system.types import TYPES, type_modifier
 from phantomdb.core.query.errors import InvalidParameterValue
 from phantomdb.core.query.values.binary import binary_reader, binary_writer, decoded, encoded, shown_oid, shown_type
 from phantomdb.core.query.values.casts import caster, writer
-from phantomdb.core.values import JSON, TEXT, Kind, Type, array
+from phantomdb.core.values import JSON, TEXT, VOID, Kind, Type, array
 from phantomdb.frontends.postgres._ext.fields import (
     BINARY_INTEGER, BOOLEAN, CALL, INTEGER, UTF8, RowWriter, ValueReader,
 )
@@ -97,6 +97,8 @@ def _of_type(type_: Type, read: Callable[[bytes], object], data: bytes) -> objec
 def _input(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:
     if type_.kind is Kind.TEXT and oid in _TEXTS and not type_.form and type_.length is None:
         return UTF8 if encoding == "utf-8" else CALL, 0, lambda data: decoded(data, encoding)
+    if type_ == VOID:
+        return CALL, 0, lambda _data: None
     size = _INTEGERS.get(oid, 0)
     if is_binary:
         return BINARY_INTEGER if size else CALL, size, binary_reader(type_, encoding, oid)

@@ -33,7 +33,8 @@ class Prepared(PreparedStatement):
     def __init__(self, sql: Statements, statement: Statement, declared: Sequence[int]) -> None:
         self.is_empty = not statement.text
         types = [sql.type_of(oid) for oid in declared]
-        super().__init__(statement, () if self.is_empty else sql.parameters(statement, types))
+        statement, found = (statement, ()) if self.is_empty else sql.prepare(statement, types)
+        super().__init__(statement, found)
         self.oids = [declared[index] if index < len(types) and types[index] is not None else shown_oid(type_)
                      for index, type_ in enumerate(self.types)]
         self.needs_context = depends_on_settings(self.types)

@@ -73,11 +73,17 @@ def type_of(type_name: Node, names: Names | None = None) -> Type:
     return type_
 
 
+def _names_array(type_name: Node) -> bool:
+    """Whether it is the catalog's name of an array type, as drivers write it: pg_catalog._int4."""
+    *schema, name = names_of(type_name["names"])
+    return schema == ["pg_catalog"] and name[:1] == "_" and name[1:] in _BY_NAME
+
+
 def _element(type_name: Node, names: Names | None) -> Type:
     name, position = name_of_type(type_name), type_name.get("location")
     if "typmods" not in type_name and name in _BY_NAME and name != "bit":
         return _BY_NAME[name]
-    if name[:1] == "_" and name[1:] in _BY_NAME:             # the catalog's name of an array type
+    if _names_array(type_name):
         return v.array(_BY_NAME[name[1:]])
     modifiers = modifiers_of(type_name)
     if name == "interval" and last_field(modifiers, position) != "second":
@@ -152,7 +158,7 @@ def column_type(names: Names, path: list[str]) -> tuple[Type, int | None]:
 
 def domain_of(type_name: Node, names: Names) -> Domain | None:
     """The domain that a TypeName means; None: another type, or an array."""
-    if "arrayBounds" in type_name or name_of_type(type_name) in _BY_NAME:
+    if "arrayBounds" in type_name or name_of_type(type_name) in _BY_NAME or _names_array(type_name):
         return None
     return names.domain(names_of(type_name["names"]), type_name.get("location"))
 

@@ -4,7 +4,7 @@ This module is part of the published interface (docs/frontends.md).
 
     statements = Statements(session)
     (statement,) = statements.split("SELECT name FROM item WHERE id = $1")
-    description = statements.describe(statement, statements.parameters(statement))
+    description = statements.describe(*statements.prepare(statement))
     result = statements.run(description, [7])
 """
 from __future__ import annotations
@@ -19,7 +19,7 @@ from phantomdb.core._ext.rows.row_reads import RangeQuery
 from phantomdb.core._ext.text.sql_text import lift
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of
-from phantomdb.core.catalog.system.types import TYPES
+from phantomdb.core.catalog.system.types import TYPES, VOID_OID
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import (
     FeatureNotSupported, NoActiveTransaction, SyntaxFailure, TransactionAborted, UndefinedObject,
@@ -29,7 +29,7 @@ from phantomdb.core.query.fast.statements import FastChange, FastRead, FastState
 from phantomdb.core.query.notices import warning
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.values.time_zones import zone_named
-from phantomdb.core.values import Composite, Enumeration, Type, array, composed, enumerated
+from phantomdb.core.values import VOID, Composite, Enumeration, Type, array, composed, enumerated
 from phantomdb.frontends.sql import cursors, descriptions, settings
 from phantomdb.frontends.sql.base_session import PreparedStatement
 from phantomdb.frontends.sql.cursors import Cursor
@@ -37,6 +37,7 @@ from phantomdb.frontends.sql.datatypes import type_named
 from phantomdb.frontends.sql.descriptions import Columns, Description
 from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.parse import Statement, part, split
+from phantomdb.frontends.sql.void_parameters import without_voids
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
@@ -131,6 +132,8 @@ class Statements:
         """The type that a client names by its id; None for 0 and `unknown`. UndefinedObject, FeatureNotSupported."""
         if oid in (0, _UNKNOWN):
             return None
+        if oid == VOID_OID:
+            return VOID
         if (row := TYPES.get(oid)) is not None:
             type_ = type_named(TYPES[row.element or oid].name)
             if type_ is None:
@@ -148,10 +151,11 @@ class Statements:
                 return domain.type
         raise UndefinedObject(f"type with OID {oid} does not exist")
 
-    def parameters(self, statement: Statement, declared: Sequence[Type | None] = ()) -> tuple[Type, ...]:
-        """The types of $1, $2, ...: as declared, or as the statement asks for them."""
+    def prepare(self, statement: Statement, declared: Sequence[Type | None] = ()) -> tuple[Statement, tuple[Type, ...]]:
+        """The statement to describe, and the types of $1, $2, ...: as declared, or as it asks for them."""
         self._require_usable(statement)
-        return descriptions.parameters_of(self._sql, statement, declared)
+        statement, declared = without_voids(statement, declared)
+        return statement, descriptions.parameters_of(self._sql, statement, declared)
 
     def describe(self, statement: Statement, parameters: tuple[Type, ...]) -> Description:
         """The statement as it would run now. A repeated call costs little."""

@@ -68,6 +68,10 @@ SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
         ("SELECT :name", []), ("SELECT 1; SELECT 2", []), ("SELECT nothing FROM t", []),
         ("WITH gone AS (DELETE FROM t WHERE id = $1 RETURNING name) SELECT * FROM gone", [])]],
     "any character in a text": [query("SELECT '\x01\x02' AS a"), query("INSERT INTO t VALUES (4, '\x01') RETURNING *")],
+    "void is no argument": thrice(*[
+        parse(text, types=types) + describe("S") + bind(None, b"-2") + execute() + SYNC for text, types in [
+            ("SELECT * FROM abs($1, $2) AS result", [2278, 23]), ("SELECT abs($1::void, $2::int)", [])]]),
+    "names of array types": [run("SELECT $1::pg_catalog._int4 AS a", b"{{1},{2}}") + SYNC],
     "no other parameters": [query("SELECT ?"), query("SELECT $1"), query("""SELECT '{"a": 1}'::jsonb ? 'a' AS b""")],
     "values": thrice(*[run(BY_ID, value, **more) + SYNC for value, more in [
         (b"3", {}), (None, {}), (b" +2 ", {}), (b"-1", {}), (b"x", {}), (b"", {}), (b"3000000000", {}), (b"\xff", {}),

@@ -91,7 +91,8 @@ def result_types(function: Function, signature: Signature, types: Sequence[Type 
                                             for type_, target in zip(types, wanted, strict=True)):
         raise InvalidFunctionDefinition(
             f"return type mismatch in function declared to return {result}",
-            detail=f"The last statement returns ({', '.join(str(type_ or 'unknown') for type_ in types)}).")
+            detail=f"The last statement returns ({', '.join(str(type_ or 'unknown') for type_ in types)})."
+            if types else "Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.")
     return wanted
 
 
