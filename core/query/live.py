@@ -283,7 +283,7 @@ class LiveResult:
                                                            *self._inside))
         if self._watched != watched:
             self._register()
-            if not self._watched <= watched and self.session.engine.store.engine.visible_timestamp > self._seen_ts:
+            if not self._watched <= watched and self.session.engine.store.now() > self._seen_ts:
                 self._due()
 
     def _register(self) -> None:
