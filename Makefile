@@ -2,7 +2,7 @@
 #
 #   make demo       build, then the main job on real data (flights of New York, 2013), with a report
 #   make serve      a server with that data and the world's cities, until Ctrl-C
-#   make cluster    three servers with it; the leader is killed while a program writes
+#   make cluster    five servers with the flights spread over them; one is killed in the middle of transfers
 #   make test       build, lint, types, layers, and the fast tests
 #   make test-long  every test: crash sweeps, long runs, packaging; the fast ones also on the checked builds
 #   make bench      asv suite, then PhantomDB beside SQLite, LMDB, LevelDB and RocksDB

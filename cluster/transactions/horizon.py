@@ -39,7 +39,7 @@ class Horizons:
             self._reports = dict.fromkeys(leadership.replica.raft.members.all, (0, self._host.now()))
 
     async def _answer(self, node: int, snapshot: int) -> Horizon:
-        self._leaderships.of(ROOT)
+        self._leaderships.of(ROOT, is_upkeep=True)
         now = self._host.now()
         self._reports[node] = snapshot, now
         return Horizon(min(its for its, when in self._reports.values() if now < when + SILENT_S), self._ticks.newest)

@@ -107,13 +107,13 @@ class Leaderships:
         self.by_group: dict[int, Leadership] = {}
         self.on_begin: list[Callable[[Leadership], object]] = []
 
-    def of(self, group: int) -> Leadership:
-        """For a request. Raises Elsewhere if this node does not lead the group."""
+    def of(self, group: int, *, is_upkeep: bool = False) -> Leadership:
+        """For a request. Raises Elsewhere if this node does not lead the group. Upkeep lets an idle group be quiet."""
         leadership = self.by_group.get(group)
         if leadership is None or leadership.is_over:
             replica = self._host.replicas.get(group)
             raise Elsewhere(node_of(replica.raft.leader) if replica else 0)
-        leadership.replica.requests += 1
+        leadership.replica.requests += not is_upkeep
         return leadership
 
     def turn(self) -> None:

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import itertools
 import random
+import tarfile
 import threading
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -181,3 +182,16 @@ def test_one_survivor_of_three_has_all_rows(three: Cluster) -> None:
     assert "a cluster of its own" in command("cluster", "recover", three.folder / "2", "--without", "1,3").output
     three.start(2)
     assert eventually(three.totals) == TOTALS
+
+
+def test_the_stored_sample_of_a_spread_cluster_goes_on(tmp_path: Path) -> None:
+    with tarfile.open(Path(__file__).parents[1] / "samples" / "spread-nodes.tar.xz") as archive:
+        archive.extractall(tmp_path, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
+    with closing(Cluster(tmp_path / "nodes")) as stored:
+        eventually(stored.begin(3).is_whole)
+        with stored.connect() as db:
+            assert db.sql("SELECT money, count(*) FROM account GROUP BY 1 ORDER BY 1").fetchall() == [
+                (99, 20), (101, 20)]
+            assert db.sql("SELECT account, id FROM line WHERE name = 'line 9'").fetchall() == [(3, 9)]
+            assert db.sql("SELECT count(*) FROM line WHERE account = 3").fetchone() == (5,)
+            db.verify()

@@ -1,0 +1,37 @@
+"""Makes the sample of a spread cluster: three nodes' folders, with a transaction that is decided and not finished.
+
+    python tests/samples/make_spread.py nodes && tar cJf spread-nodes.tar.xz nodes
+"""
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).parents[1] / "cluster"))
+
+from servers import eventually
+from spread_nodes import Cluster
+
+from phantomdb.cluster import identity
+from phantomdb.core.errors import NotLeader
+from phantomdb.core.storage.spread.participant import Participant
+
+
+def refuse(*_arguments: object, **_options: object) -> int:
+    raise NotLeader
+
+
+cluster = Cluster(Path(sys.argv[1]).absolute()).begin(3)
+cluster.spread_accounts()
+with cluster.connect() as db:
+    db.sql("CREATE TABLE line (account int REFERENCES account, id int, name text UNIQUE, PRIMARY KEY (account, id)) "
+           "PARTITION BY HASH (account)")
+    db.sql("INSERT INTO line SELECT n % 7 + 1, n, 'line ' || n FROM generate_series(1, 30) n")
+    eventually(cluster.is_whole)
+    for replica in cluster.replicas(8):
+        replica.store.flush()
+    Participant.finish = refuse
+    db.sql("UPDATE account SET money = money + CASE WHEN id <= 20 THEN 1 ELSE -1 END")
+cluster.close()
+for folder in map(str, cluster.folder.iterdir()):            # whoever opens the sample must not call these ports
+    own = identity.read(folder)
+    own.locations = {own.replica: own.locations[own.replica]}
+    own.write(folder)
