@@ -19,6 +19,7 @@ from phantomdb.core.storage.spread.router import NotNow, TreesMoved, Work, Would
 from phantomdb.core.storage.store import LocalStore
 
 T = TypeVar("T")
+GRACE_S = 5.0                        # for a commit to learn its outcome when its statement is cancelled
 
 
 class ClusterRouter:
@@ -81,7 +82,7 @@ class ClusterRouter:
         self._transactions.submit(self._coordinator.release(holder, groups))
 
     def commit(self, work: Work) -> int:
-        """Once the commit is on its way, nothing cancels it: the program must learn its outcome."""
+        """Once the commit is on its way, a cancellation does not stop it, and the program should learn its outcome."""
         coordinator = self._coordinator
         attempt = coordinator.begin(work, self._root.raft.term)
         try:
@@ -93,13 +94,13 @@ class ClusterRouter:
             self._transactions.submit(coordinator.abort(attempt))
             raise
         try:
-            return self._transactions.wait(coordinator.commit(attempt), is_cancellable=False)
+            return self._transactions.wait(coordinator.commit(attempt), grace_s=GRACE_S)
         except Moved:
             self._groups.refresh()
             raise TreesMoved from None
         except (NoAnswer, DatabaseClosed):
-            raise CommitUnknown("this node stopped before the commit had an outcome; it may take effect yet, or not "
-                                "at all") from None
+            raise CommitUnknown("the statement was stopped before its commit had an outcome; it may take effect yet, "
+                                "or not at all") from None
 
     async def committing(self, work: Work) -> int:
         """commit() for Transactions.submit(), of work without pieces. Its snapshot should stay open meanwhile."""

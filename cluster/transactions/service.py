@@ -19,7 +19,7 @@ from phantomdb.cluster.transactions.host import Replica
 from phantomdb.cluster.transactions.requests import Handler, Method, NoAnswer, report
 from phantomdb.cluster.transactions.tasks import Future, Work
 from phantomdb.core import stopping
-from phantomdb.core.errors import NotLeader
+from phantomdb.core.errors import NotLeader, PhantomError
 from phantomdb.core.storage.spread.router import WouldBlock
 
 Q = TypeVar("Q")
@@ -130,9 +130,10 @@ class Transactions:
             self._is_awake = True
             self._node.wake()
 
-    def wait(self, work: Work[T], timeout_s: float = inf, *, is_cancellable: bool = True) -> T:
+    def wait(self, work: Work[T], timeout_s: float = inf, *, grace_s: float = 0) -> T:
         """Run the coroutine in the loop, and return its result. Raises NoAnswer if the time is up or the node stops,
-        and whatever cancels the calling thread's statement; the coroutine then goes on."""
+        and whatever cancels the calling thread's statement; the coroutine then goes on. With `grace_s` a cancellation
+        only leaves it so much more time."""
         ends: list[Future[T]] = []
         lock = threading.Lock()
         lock.acquire()
@@ -151,8 +152,12 @@ class Transactions:
                         raise NoAnswer("this node is stopping")
                     if time.monotonic() > deadline:
                         raise NoAnswer
-                    if is_cancellable:
+                    try:
                         stopping.check()
+                    except PhantomError:
+                        if not grace_s:
+                            raise
+                        deadline = min(deadline, time.monotonic() + grace_s)
         return ends[0].result()
 
     def ask(self, node: int, method: Method[Q, A], request: Q) -> A:

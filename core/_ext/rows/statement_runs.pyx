@@ -189,6 +189,9 @@ cdef class ChangeRun(StatementRun):
                     transaction.settle()     # drops the record of its reads, since the statement runs again
         except _refusals:
             changed = None
+        except BaseException:                # settle() may have to ask other nodes
+            changed = None
+            raise
         finally:
             if changed is None and core.state == TRANSACTION_OPEN:
                 core.rollback_to(mark)
