@@ -29,14 +29,15 @@ STATEMENTS = {                           # each without a policy, and what gives
     "update by key": ("UPDATE note SET title = 'new' WHERE id = ?", "UPDATE guarded SET title = 'new' WHERE id = ?")}
 
 
-def rate(call: Callable[[int], object], seconds: float) -> float:
-    """The best of many short turns, since the machine may have other work."""
-    keys, best, end = cycle(OWN), 0.0, time.monotonic() + seconds
+def rates_of(calls: list[Callable[[int], object]], seconds: float) -> list[float]:
+    """For each call the best of many short turns, since the machine may have other work."""
+    keys, best, end = cycle(OWN), [0.0] * len(calls), time.monotonic() + seconds
     while time.monotonic() < end:
-        start = time.perf_counter()
-        for _ in range(200):
-            call(next(keys))
-        best = max(best, 200 / (time.perf_counter() - start))
+        for place, call in enumerate(calls):
+            start = time.perf_counter()
+            for _ in range(200):
+                call(next(keys))
+            best[place] = max(best[place], 200 / (time.perf_counter() - start))
     return best
 
 
@@ -58,7 +59,7 @@ def main() -> None:
         for name, (plain, guarded) in STATEMENTS.items():
             calls = [statement(db, plain)] + ([] if options.admin else [statement(member, plain),
                                                                         statement(member, guarded)])
-            rates = [rate(call, options.seconds) for call in calls]
+            rates = rates_of(calls, options.seconds)
             print(f"{name:16}" + "".join(f"{one:12,.0f}" for one in rates)
                   + f"{rates[-1] / rates[0]:14.2f}" * (not options.admin))
 

@@ -270,3 +270,20 @@ def test_the_quick_path_commits_nothing_for_a_session_that_has_moved(cluster: li
     assert all((old.call(1, *ADD), *(old.call(number, *call) for number in range(2, 6))))
     assert Raw(cluster[1], unreachable=[]).call(1, "outcome", session["session"], 6) == [1, "done", None]
     assert old.call(6, *call) is None
+
+
+def test_rules_hold_at_every_node_as_soon_as_they_are_committed(at: list[Any]) -> None:
+    at[1].sql("""CREATE TABLE memo (id int PRIMARY KEY, owner text) PARTITION BY HASH (id);
+        INSERT INTO memo VALUES (1, 'ada'), (2, 'bob'); CREATE ROLE member; GRANT ALL ON memo TO member;
+        ALTER TABLE memo ENABLE ROW LEVEL SECURITY;
+        CREATE POLICY own ON memo USING (owner = current_setting('request.jwt.claims')::jsonb ->> 'sub')""")
+    with ExitStack() as stack:
+        users = [stack.enter_context(db.session(role="member", claims={"sub": "ada"})) for db in at]
+        for ada in users * 3:
+            assert ada.sql("SELECT id FROM memo").fetchall() == [(1,)]
+            assert [ada.sql("SELECT id FROM memo WHERE id = ?", [key]).fetchall() for key in (1, 2)] == [[(1,)], []]
+            assert [ada.sql("UPDATE memo SET owner = 'ada' WHERE id = ?", [key]).row_count for key in (1, 2)] == [1, 0]
+        at[2].sql("REVOKE ALL ON memo FROM member")
+        for ada in users:
+            with pytest.raises(PhantomError, match="permission denied"):
+                ada.sql("SELECT id FROM memo WHERE id = ?", [1])
