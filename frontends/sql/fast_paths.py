@@ -4,6 +4,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.rows.statement_runs import GuardedRun
 from phantomdb.core.query import plan
 from phantomdb.core.query.fast.queries import FastQuery
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
@@ -44,8 +45,14 @@ def obstacle_to_run(session: Session, bound: BoundStatement, key: tuple[Any, ...
     return None
 
 
+def _unguarded(fast: FastStatement) -> FastStatement:
+    inner: FastStatement = fast.inner if isinstance(fast, GuardedRun) else fast
+    return inner
+
+
 def why_given_up(session: Session, fast: FastStatement) -> Reason:
     """Of a fast statement that was tried."""
+    fast = _unguarded(fast)
     if isinstance(fast, FastQuery):
         if session.statement_timeout_s is not None:
             return "sql_setting"
@@ -59,6 +66,7 @@ def described(session: Session, bound: BoundStatement, parameters: Parameters, i
     fast, obstacle = bound.fast, obstacle_to_run(session, bound, fast_key("", parameters), parameters)
     if obstacle is not None:
         return f"none ({obstacle})"
+    fast = fast and _unguarded(fast)
     if isinstance(fast, FastRead):
         return "read"
     if isinstance(fast, FastQuery) and session.statement_timeout_s is not None:
