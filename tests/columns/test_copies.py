@@ -321,9 +321,10 @@ def test_a_table_that_is_spread_while_it_has_a_copy(db: phantomdb.Database) -> N
     db.sql("CREATE TABLE s (id int PRIMARY KEY, a int) PARTITION BY HASH (id)")
     db.sql("INSERT INTO s SELECT i, 1 FROM generate_series(1, 200) AS g(i)")
     text = "SELECT count(*), sum(a) FROM s"
-    assert by_copy(db, text) == [(200, 200)]
     groups = LocalGroups(db.store, 2)
     try:
+        db.queries.copies.changes.advance(-1)                # a node opens its feed as one that may get groups
+        assert by_copy(db, text) == [(200, 200)]
         spread_tables(db.queries.tables)
         for number in (1, 2, 3):
             db.sql("DELETE FROM s WHERE id = $1", [number])
