@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from math import inf
 from typing import TypeVar
 
 from phantomdb.cluster.replica import ROOT
@@ -53,9 +54,17 @@ class Leaders:
             others = (hint, host.leader(group), *(() if group == ROOT else host.nodes(group)))
             node = next((other for other in others if other and other not in refused), 0)
             if not node:
+                if group != ROOT and self._has_no_majority(group):
+                    raise self.unavailable(group)
                 await self._tasks.sleep(PAUSE_S)
                 refused.clear()
                 node = host.leader(group)
+
+    def _has_no_majority(self, group: int) -> bool:
+        """Whether too many of its nodes have been away for so long that a caller should not wait for them."""
+        requests, nodes, before = self._requests, self._host.nodes(group), self._host.now() - PATIENCE_S
+        return 2 * sum(node not in requests.there and requests.lost_at.get(node, inf) < before
+                       for node in nodes) > len(nodes)
 
     def unavailable(self, group: int) -> PhantomError:
         if group == ROOT:

@@ -112,6 +112,7 @@ class Requests:
     def __init__(self, node: int, tasks: Tasks, send: Callable[[int, bytes], bool], first_number: int) -> None:
         self.node, self._tasks, self._send, self._number = node, tasks, send, first_number
         self.there: set[int] = set()                         # the other nodes that are connected both ways
+        self.lost_at: dict[int, float] = {}                  # when the connections of others have ended
         self.on_lost: list[Callable[[int], object]] = []     # called with a node whose connection has ended
         self._handlers: dict[str, tuple[Method[Any, Any], Handler[Any, Any]]] = {}
         self._peers: dict[int, _Peer] = {}
@@ -225,6 +226,7 @@ class Requests:
             if peer.waiting:
                 self._expire(node, peer, now if node in there else inf)
         for node in sorted(lost):
+            self.lost_at[node] = now
             for callback in self.on_lost:
                 callback(node)
 

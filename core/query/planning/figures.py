@@ -22,6 +22,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import ColumnStatistics, Table
+from phantomdb.core.errors import GroupUnavailable
 from phantomdb.core.query.plan import ROW_KEY, ROW_RECORD
 from phantomdb.core.query.values.field_values import field_reader
 from phantomdb.core.tables.layout import TableLayout
@@ -194,13 +195,14 @@ class FiguresCache:
         if cached is not None and cached[0] is table and not self.is_stale(table.id, cached[1]):
             return cached[1]
         before = None if cached is None or cached[0] is not table else cached[1]
-        if core is None or not core.write_count:
-            figures = self._computed(table, before, None)
-        else:
-            tracks = core.track_reads(False)                 # no answer depends on the sample
-            try:
-                figures = self._computed(table, before, core)
-            finally:
+        core = core if core is not None and core.write_count else None
+        tracks = core is not None and core.track_reads(False)        # no answer depends on the sample
+        try:
+            figures = self._computed(table, before, core)
+        except GroupUnavailable:                             # the statement may not need that group; these are stale
+            return before or TableFigures(COUNTED_ROWS, -1, {}, lambda _number: ())
+        finally:
+            if core is not None:
                 core.track_reads(tracks)
         self._known[table.id] = table, figures
         if self._tables.store.engine.routing is not None:
@@ -216,7 +218,10 @@ class FiguresCache:
 
     def _computed(self, table: Table, before: TableFigures | None, core: TransactionCore | None) -> TableFigures:
         def documents(number: int) -> Sequence[Any]:
-            return [row[0] for row in sample_of(self._tables, table, [number])[1]]
+            try:
+                return [row[0] for row in sample_of(self._tables, table, [number])[1]]
+            except GroupUnavailable:
+                return ()
 
         changed = self.changed.get(table.id, 0)
         stored = self._tables.catalogs.statistics(table.id)

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
-from phantomdb.core.errors import PhantomError, RetryableConflict
+from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError, RetryableConflict, SnapshotTooOld
 from phantomdb.protocol.errors import AnswerLost
 from phantomdb.protocol.values import packed
 from phantomdb.server.node.receipts import PREFIX, SPREAD_PREFIX, fence_key, head, keyspaces, require_identity
@@ -114,7 +114,10 @@ class Sessions:
     def sweep(self) -> None:
         """Removes old receipts."""
         self._next_sweep_s = time.monotonic() + SWEEP_S
-        oldest = time.time() - KEPT_S
+        with contextlib.suppress(GroupUnavailable, NotLeader, SnapshotTooOld):       # the next sweep goes on
+            self._sweep(time.time() - KEPT_S)
+
+    def _sweep(self, oldest: float) -> None:
         for prefix, space in zip((PREFIX, SPREAD_PREFIX), keyspaces(self._database), strict=False):
             old = [key for key, row in space.scan() if head(row)[1] < oldest]
             for start in range(0, len(old), SWEPT):
