@@ -1,4 +1,4 @@
-"""Three hosts on one switch, each a network namespace with a server, and what can go wrong between them.
+"""Three hosts or more on one switch, each a network namespace with a server, and what can go wrong between them.
 
     inside() --> new namespaces: the switch and the clients --veth--> host 1, host 2, host 3
 
@@ -25,7 +25,7 @@ from phantomdb.server.keys import add
 
 UNSHARE = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 NODE_PORT, PEER_PORT = 8643, 8644
-SWITCH = 9                               # the clients' address, where hosts have 1 to 3
+SWITCH = 9                               # the clients' address, where hosts have 1, 2, ...
 _FILTER = "add table inet faults; add chain inet faults in { type filter hook input priority 0; }"
 _SHAPE = "root tbf rate {} burst 32k latency {}"
 
@@ -115,12 +115,12 @@ class Host:
 class Network:
     """Only for a scenario of inside(). Node 1 runs; join() adds the others."""
 
-    def __init__(self, folder: Path, *, is_ipv6: bool = False) -> None:
+    def __init__(self, folder: Path, *, is_ipv6: bool = False, count: int = 3) -> None:
         assert os.getpid() == 1, "this is not a namespace of the test"
         self.folder, self.is_ipv6 = folder, is_ipv6
         run("sh", "-ec", "ip link set lo up; ip link add name switch type bridge mcast_snooping 0; "
             f"ip link set switch up; ip address add {self.subnet(SWITCH)} dev switch")
-        self.hosts = {number: Host(self, number) for number in (1, 2, 3)}
+        self.hosts = {number: Host(self, number) for number in range(1, count + 1)}
         self.hosts[1].folder.mkdir()
         key = add(self.hosts[1].folder, "ops", Role.ADMIN)
         self.hosts[1].start()
@@ -134,8 +134,8 @@ class Network:
         return self.ip(number) + ("/64 nodad" if self.is_ipv6 else "/24")
 
     def join(self) -> None:
-        """Afterwards `url` names all three."""
-        for number in (2, 3):
+        """Afterwards `url` names all."""
+        for number in list(self.hosts)[1:]:
             self.hosts[number].start(f"--join={self.url}")
         self.settle()
         addresses = [node["address"] for node in self.status()["nodes"]]
@@ -148,8 +148,13 @@ class Network:
         return self.hosts[eventually(lambda: self.status()["leader"])]
 
     def settle(self, seconds: float = 120) -> None:
-        """Wait until all three vote, and one may fail."""
-        eventually(lambda: self.status()["survives"] == 1, seconds)
+        """Wait until all vote, and answer."""
+        def all_answer() -> bool:
+            found = self.status()
+            return found["survives"] and sum(
+                node["is_alive"] and node["role"] != "learner" for node in found["nodes"]) == len(self.hosts)
+
+        eventually(all_answer, seconds)
 
     def command(self, name: str, *words: str) -> None:
         run(sys.executable, "-m", "phantomdb.cli", "cluster", name, self.url, *words)

@@ -137,11 +137,11 @@ class Workload:
     """Its clients run from now until check() or close(). `python` is the command of the version that they use."""
 
     def __init__(self, url: str, file: Path, levels: Sequence[str] = LEVELS,
-                 python: Sequence[str] = (sys.executable,)) -> None:
+                 python: Sequence[str] = (sys.executable,), *, is_spread: bool = False) -> None:
         self._file, self._levels = file, levels
         with file.open("wb") as output:
             program = Path(__file__).with_name("isolation_workload.py")
-            self._process = subprocess.Popen([*python, program, url, ",".join(levels)],
+            self._process = subprocess.Popen([*python, program, url, ",".join(levels), *["spread"] * is_spread],
                                              stdin=subprocess.PIPE, stdout=output)
         self.goes_on()
 

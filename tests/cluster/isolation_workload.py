@@ -1,7 +1,9 @@
-"""Clients that append to lists and claim names, and write down what they were told. Arguments: URL LEVELS.
+"""Clients that append to lists and claim names, and write down what they were told.
+
+Arguments: URL LEVELS [spread]. With the last, the tables are spread by their ids, so unique names lie in other groups.
 
 They work until the standard input ends. Each line of the output is a transaction as isolation_checker.py reads it, and
-the last one is what the database holds then. It uses only what every released version offers.
+the last one is what the database holds then. It uses only what every released version offers, unless it spreads.
 """
 from __future__ import annotations
 
@@ -21,7 +23,7 @@ LISTS = 2000
 LISTS_AT_A_TIME = 4
 USES_OF_A_LIST = 20                      # transactions that begin before the next list comes into use
 PAUSE_S = 0.02
-NO_EFFECT = {"not_leader", "connection_lost", "unique_violation"}
+NO_EFFECT = {"not_leader", "connection_lost", "unique_violation", "group_unavailable"}
 _numbers, _values = count(), count(1)
 
 
@@ -72,7 +74,7 @@ def attempt(db: Any, level: str, random: Random) -> dict[str, Any]:
     return record | {"ended": time.monotonic()}
 
 
-def main(url: str, levels: list[str]) -> None:
+def main(url: str, levels: list[str], clause: str) -> None:
     is_over, output = threading.Event(), threading.Lock()
 
     def work(random: Random) -> None:
@@ -82,9 +84,9 @@ def main(url: str, levels: list[str]) -> None:
                 print(json.dumps(record), flush=True)
 
     with phantomdb.connect(url) as db:
-        db.sql("CREATE TABLE list (id integer PRIMARY KEY, items text NOT NULL)")
+        db.sql(f"CREATE TABLE list (id integer PRIMARY KEY, items text NOT NULL){clause}")
         db.sql(f"INSERT INTO list SELECT n, '' FROM generate_series(0, {LISTS - 1}) AS n")
-        db.sql("CREATE TABLE claim (id serial PRIMARY KEY, name integer UNIQUE, owner integer)")
+        db.sql(f"CREATE TABLE claim (id serial PRIMARY KEY, name integer UNIQUE, owner integer){clause}")
         threads = [threading.Thread(target=work, args=(Random(number),)) for number in range(CLIENTS)]
         for thread in threads:
             thread.start()
@@ -98,4 +100,4 @@ def main(url: str, levels: list[str]) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], sys.argv[2].split(","))
+    main(sys.argv[1], sys.argv[2].split(","), " PARTITION BY HASH (id)" * (sys.argv[3:] == ["spread"]))

@@ -119,8 +119,11 @@ def spread(server: Server | Nearby, replicas: int | None = None) -> None:
 
 
 def groups_are_whole(server: Server | Nearby) -> bool:
+    return is_whole(status(server)["spread"])
+
+
+def is_whole(found: dict[str, Any]) -> bool:
     """Whether each group has a leader and all its replicas, and nothing is under way."""
-    found = status(server)["spread"]
     return all(group["leader"] and len(group["replicas"]) == found["copies"] and all(
         replica["role"] in ("leader", "follower") and not replica["problem"] for replica in group["replicas"])
         for group in found["groups"])
