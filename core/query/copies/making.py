@@ -25,7 +25,8 @@ if TYPE_CHECKING:
 
 SMALL_BYTES = 8 << 20                # a table that takes less is read so quickly that a file would gain nothing
 COMPRESSED_SHARE = 0.5               # of the estimate, assumed for a file
-WAIT_S = 4.0                         # a query waits for a copy whose progress promises it so soon
+WAIT_S = 3.0                         # a query waits for a copy whose progress promises it so soon
+LATER_FACTOR = 4                     # later ones wait longer: scans beside the making delay it for all
 FIRST_PROGRESS_S = 0.3               # before this, the progress says little
 POLL_S = 0.02
 
@@ -43,12 +44,14 @@ class Making:
         self.copy: ColumnCopy | None = None
         self.unfit: set[ColumnKey] = set()                   # columns that had to be left out
         self.has_ended = threading.Event()
-        self._expected_rows, self._began = 0.0, 0.0
+        self._expected_rows, self._began, self._was_awaited = 0.0, 0.0, False
 
     def wait(self, check: Callable[[], None]) -> None:
-        """Returns when it has ended, or needs more than WAIT_S. Raises what `check` raises."""
-        deadline = time.monotonic() + 2 * WAIT_S             # who has waited does not give up just before the end
-        while not self.has_ended.wait(POLL_S) and self._remaining_s() < WAIT_S and time.monotonic() < deadline:
+        """Returns when it has ended, or will take too long. Raises what `check` raises."""
+        patience_s = WAIT_S * (LATER_FACTOR if self._was_awaited else 1)
+        deadline = time.monotonic() + 2 * patience_s         # who has waited does not give up just before the end
+        self._was_awaited = True
+        while not self.has_ended.wait(POLL_S) and self._remaining_s() < patience_s and time.monotonic() < deadline:
             check()
 
     def _remaining_s(self) -> float:
