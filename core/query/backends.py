@@ -87,8 +87,9 @@ def activity(session: SessionState) -> list[dict[str, object]]:
         row: dict[str, object] = {"pid": backend.number, "datname": other.name, "usename": other.login[0],
                                   "application_name": other.settings.get("application_name", "")}
         if _may_reach(session, backend):
-            is_active = other.within is not None
-            row |= {"backend_start": backend.started, "query": other.configuration.text if is_active else "",
+            is_active, configuration = other.within is not None, other.configuration
+            row |= {"backend_start": backend.started,
+                    "query": configuration.text if is_active and configuration else "",
                     "state": "active" if is_active else "idle in transaction (aborted)" if other.is_failed else
                     "idle in transaction" if other.in_transaction else "idle"}
         rows.append(row)

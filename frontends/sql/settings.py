@@ -19,7 +19,6 @@ from phantomdb.core.query.context import POSTGRESQL_VERSION, Configuration
 from phantomdb.core.query.errors import (
     FeatureNotSupported, InvalidParameterValue, InvalidTransactionState, SyntaxFailure, UndefinedObject,
 )
-from phantomdb.core.query.notices import warning
 from phantomdb.core.query.result import Result, result_of
 from phantomdb.core.query.values.time_zones import canonical_name, name_of_offset
 from phantomdb.core.roles import Role
@@ -461,6 +460,11 @@ def options_of(nodes: list[Node], known: Container[str], statement: str) -> dict
     return options
 
 
+def _outside_transaction(what: str) -> str:
+    from phantomdb.core.query.notices import warning
+    return warning(f"{what} can only be used in transaction blocks", "25P01")
+
+
 def run_set(session: Session, node: Node, notices: list[str]) -> Result:
     """SET and RESET. Appends its warnings to `notices`."""
     kind, name = node["kind"], node.get("name", "")
@@ -473,7 +477,7 @@ def run_set(session: Session, node: Node, notices: list[str]) -> Result:
     else:
         is_local = node.get("is_local", False)
         if is_local and not session.in_transaction:
-            notices.append(warning("SET LOCAL can only be used in transaction blocks", "25P01"))
+            notices.append(_outside_transaction("SET LOCAL"))
         set_value(session, name.lower(), _written_value(name, node["args"]) if kind == "VAR_SET_VALUE" else None,
                   is_local=is_local)
     return Result(tag="RESET" if kind.startswith("VAR_RESET") else "SET")
@@ -485,7 +489,7 @@ def _set_modes(session: Session, what: str, modes: list[Node], notices: list[str
         raise FeatureNotSupported("SET TRANSACTION SNAPSHOT", position=location_of(modes))
     is_one = what == "TRANSACTION"
     if is_one and not session.in_transaction:
-        notices.append(warning("SET TRANSACTION can only be used in transaction blocks", "25P01"))
+        notices.append(_outside_transaction("SET TRANSACTION"))
     set_modes(session, modes, "" if is_one else "default_")
 
 

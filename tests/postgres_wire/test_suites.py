@@ -43,8 +43,9 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Path]:
             (path,) = folder.glob("*.tar.gz")
             with tarfile.open(path) as archive:
                 archive.extractall(folder, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
+                top = archive.getnames()[0].partition("/")[0]
             path.unlink()
-            (folder / path.name.removesuffix(".tar.gz")).rename(folder / name)
+            (folder / top).rename(folder / name)
             shutil.rmtree(folder / name / name, ignore_errors=True)
         return folder / name
 

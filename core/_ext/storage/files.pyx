@@ -15,6 +15,7 @@ from libc.stdlib cimport calloc, free
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
+from .cached_reads cimport CACHED_BYTES_MAX, phantomdb_forbids_reads, phantomdb_read_cached
 from .bridge cimport (bridged_allocate, bridged_close, bridged_names, bridged_open, bridged_pread, bridged_pwrite,
                        bridged_size, bridged_sync, bridged_truncate, fail_exception)
 from .census cimport OPEN_FILE, count_birth, count_death
@@ -22,26 +23,6 @@ from .folders cimport (HeldFolder, Member, Place, folder_call, folder_enter, fol
                        folder_names, folders_forget, member_close, member_join, place_find)
 from .status cimport (BUSY, CLOSED, CORRUPTION, INVALID, LOCKED, NO_MEMORY, NO_OFFSET, fail, fail_errno,
                       raise_status)
-
-cdef extern from *:
-    """
-    #include <sys/uio.h>
-    static __thread int phantomdb_forbids_reads;
-    /* Reads only from the system's page cache. A system or file system that cannot do so fails, as for a miss. */
-    static long phantomdb_read_cached(int descriptor, void *buffer, size_t size, uint64_t offset) {
-    #ifdef RWF_NOWAIT
-        struct iovec part = {buffer, size};
-        return preadv2(descriptor, &part, 1, (off_t) offset, RWF_NOWAIT);
-    #else
-        return -1;
-    #endif
-    }
-    """
-    int phantomdb_forbids_reads
-    long phantomdb_read_cached(int descriptor, void *buffer, size_t size, uint64_t offset) noexcept nogil
-
-cdef enum:
-    CACHED_BYTES_MAX = 1 << 16       # that a thread which must not wait reads at a time
 
 cdef extern from "string.h" nogil:
     char *strdup(const char *text) noexcept

@@ -267,7 +267,7 @@ def _timestamp(data: bytes, epoch: datetime.datetime) -> datetime.datetime:
         value: datetime.datetime = infinite(True, epoch.tzinfo is not None, sign)
         return value
     try:
-        return epoch + count * _MICROSECOND
+        return epoch + datetime.timedelta(microseconds=count)
     except OverflowError:
         raise DatetimeOutOfRange("timestamp out of range: the years are 1 to 9999") from None
 
