@@ -16,6 +16,7 @@ from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.storage.transactions import ISOLATIONS
 
 ACCOUNTS, OPENING = 40, 100
+DORMANT = 2000                           # rows that only make the indexes worth using
 PAUSE_S = 0.05
 ACCOUNT = "SELECT id, balance, code FROM account"
 
@@ -32,6 +33,8 @@ class Bank:
             db.sql("CREATE TABLE transfer (id integer PRIMARY KEY, payer integer REFERENCES account, payee integer, "
                    "amount integer) PARTITION BY HASH (id)")
             db.sql(f"INSERT INTO account SELECT n, {OPENING}, n FROM generate_series(0, {ACCOUNTS - 1}) AS n")
+            db.sql(f"INSERT INTO account SELECT -n, -1000000 - n, -n FROM generate_series(1, {DORMANT}) AS n")
+            db.sql("ANALYZE account")
         self.outcomes: dict[int, tuple[str, str]] = {}       # by transfer: (isolation, "committed" or an error's code)
         self._failed: set[int] = set()
         self._audits: Counter[str] = Counter()
@@ -70,7 +73,7 @@ class Bank:
     def _audit(self, db: Any, isolation: str, random: Random) -> None:
         """At READ COMMITTED only one statement has one snapshot."""
         with db.transaction(isolation=isolation) as txn:
-            rows = sorted(map(tuple, txn.sql(ACCOUNT).fetchall()))
+            rows = sorted(map(tuple, txn.sql(f"{ACCOUNT} WHERE id >= 0").fetchall()))
             assert sum(balance for _, balance, _ in rows) == ACCOUNTS * OPENING, f"money at {isolation}: {rows}"
             if isolation != "read committed":
                 self._compare_indexes(txn, rows, random.sample(rows, 2))
@@ -101,10 +104,10 @@ class Bank:
         assert not self._problems, self._problems
         print(Counter(self.outcomes.values()), self._audits)
         with phantomdb.connect(self._url) as db, db.transaction() as txn:
-            rows = sorted(map(tuple, txn.sql(ACCOUNT).fetchall()))
+            rows = sorted(map(tuple, txn.sql(f"{ACCOUNT} WHERE id >= 0").fetchall()))
             transfers = txn.sql("SELECT * FROM transfer").fetchall()
             for column in ("balance", "code"):
-                assert "Index" in str(txn.sql(f"EXPLAIN {ACCOUNT} WHERE {column} = 1").fetchall())
+                assert f"account_{column}" in str(txn.sql(f"EXPLAIN {ACCOUNT} WHERE {column} = 1").fetchall())
             self._compare_indexes(txn, rows, rows)
             used = [code for (code,) in txn.sql("SELECT code FROM account WHERE code >= 0 ORDER BY code")]
         assert used == sorted({code for _, _, code in rows}) and len(used) == ACCOUNTS
