@@ -54,6 +54,7 @@ CREATE POLICY shared ON note FOR SELECT USING (id IN (SELECT note_id FROM share 
 ANALYZE share;"""
 FIELDS = "{ id title body }"
 LIST = f"{{ note(limit: 100) {FIELDS} }}"
+CHANGE = "mutation ($id: Int!, $sent: Float!) { updateNoteById(id: $id, set: {sent: $sent}) { id } }"
 PEER_LIST = f"{{ allNotes(first: 100, orderBy: ID_ASC) {{ nodes {FIELDS} }} }}"
 
 
@@ -102,7 +103,9 @@ def against_filter(runs: int, seconds: float) -> None:
 
 async def listen(connection: ClientConnection, user: int, waiting: Waiting) -> None:
     async for message in connection:
-        notes = json.loads(message)["payload"]["data"]["note"]
+        if (event := json.loads(message))["id"] != "1":      # the answer to a change
+            continue
+        notes = event["payload"]["data"]["note"]
         assert all(note["id"] % USERS == user or note["id"] == (user - 1) % USERS for note in notes)
         waiting.arrived(max(note["sent"] for note in notes))
 
@@ -110,8 +113,8 @@ async def listen(connection: ClientConnection, user: int, waiting: Waiting) -> N
 async def live_lists(url: str, process: int, is_shared: bool, seconds: float, rate: float = 100) -> str:
     times_s: list[float] = []
     waiting, tokens = [Waiting(times_s) for _ in range(USERS)], [token(user) for user in range(USERS)]
-    async with AsyncExitStack() as stack, httpx.AsyncClient(timeout=PATIENCE_S) as client:
-        tasks = []
+    async with AsyncExitStack() as stack:
+        tasks, connections = [], []
         for user in range(USERS):
             connection = await stack.enter_async_context(connect(
                 url.replace("http", "ws"), subprotocols=["graphql-transport-ws"], compression=None))
@@ -120,24 +123,29 @@ async def live_lists(url: str, process: int, is_shared: bool, seconds: float, ra
                                 "query": "subscription { note(limit: 100) { id title sent } }"}}):
                 await connection.send(json.dumps(message))
                 await connection.recv()
+            connections.append(connection)
             tasks.append(asyncio.create_task(listen(connection, user, waiting[user])))
 
-        def change(note: int, now_s: float) -> asyncio.Task[httpx.Response]:
-            return asyncio.create_task(client.post(url, headers={"Authorization": f"Bearer {tokens[note % USERS]}"},
-                                                   json={"variables": {"id": note, "sent": now_s}, "query": """
-                mutation ($id: Int!, $sent: Float!) { updateNoteById(id: $id, set: {sent: $sent}) { id } }"""}))
+        async def change(number: int, note: int, now_s: float) -> None:
+            """By the socket of the note's owner."""
+            await connections[note % USERS].send(json.dumps({"type": "subscribe", "id": f"change {number}", "payload": {
+                "query": CHANGE, "variables": {"id": note, "sent": now_s}}}))
 
-        await change(USERS, -1.0)                            # what is loaded once
+        waiting[0].sent.append(now_s := time.monotonic())    # what is loaded once
+        await change(-1, USERS, now_s)
+        while not times_s:
+            await asyncio.sleep(0.05)
+        times_s.clear()
         gc.disable()
-        changes, expected, began_s, used_s = [], 0, time.monotonic(), processor_s(process)
+        changes, expected, began_s, used_s = 0, 0, time.monotonic(), processor_s(process)
         while (now_s := time.monotonic()) < began_s + seconds:
             note = random.randrange(USERS * NOTES)
             for user in [note % USERS, *([(note + 1) % USERS] if is_shared and note < USERS else [])]:
                 waiting[user].sent.append(now_s)
                 expected += 1
-            changes.append(change(note, now_s))
-            await asyncio.sleep(max(0.0, began_s + len(changes) / rate - time.monotonic()))
-        assert all(answer.json()["data"]["updateNoteById"] for answer in await asyncio.gather(*changes))
+            await change(changes, note, now_s)
+            changes += 1
+            await asyncio.sleep(max(0.0, began_s + changes / rate - time.monotonic()))
         deadline_s = time.monotonic() + PATIENCE_S
         while any(one.sent for one in waiting) and time.monotonic() < deadline_s:
             await asyncio.sleep(0.05)
@@ -149,7 +157,7 @@ async def live_lists(url: str, process: int, is_shared: bool, seconds: float, ra
     times_ms = sorted(1000 * time_s for time_s in times_s)
     return (f"{'own and shared' if is_shared else 'own':14} {len(times_ms)} of {expected} delivered   median "
             f"{statistics.median(times_ms):.1f} ms   p99 {times_ms[int(len(times_ms) * 0.99)]:.1f} ms   "
-            f"{1000 * used_s / len(changes):.2f} ms of the server's processor time a change")
+            f"{1000 * used_s / changes:.2f} ms of the server's processor time a change")
 
 
 def beside_peer(stack: ExitStack, folder: Path, runs: int, seconds: float) -> None:

@@ -115,6 +115,7 @@ class _Preparer:
         # values include the conditions, so that their ids stay unique
         self._under: dict[Any, tuple[PhysicalNode | None, Any]] = {}
         self._subplans: dict[int, tuple[PhysicalNode, bool]] = {}     # by id of the subquery
+        self._subqueries: list[plan.Subquery] = []           # kept, so that their ids are not reused
         self._common = CommonTables(self)
 
     # ---------------------------------------------------------------- shared by all modules
@@ -152,6 +153,7 @@ class _Preparer:
                                  Preference((), 1.0) if subquery.kind is plan.SubqueryKind.EXISTS else None)
             self.is_repeated = before
             cached = self._subplans[id(subquery)] = physical, is_correlated
+            self._subqueries.append(subquery)
             physical.name = f"SubPlan {len(self._subplans)}: {physical.name}"
         return cached
 

@@ -38,6 +38,7 @@ from phantomdb.core.values import BYTES, Kind
 if TYPE_CHECKING:
     from phantomdb.core.query.planning.trips import Trips
 
+MOST_KEYS = 1000                         # that a subquery is expected to give, for a branch of an OR to read by
 KEPT_GROUPS = 10                         # the assumed number of different keys among stored rows
 FEW_ROWS = 16                            # a scan reads more rows at first unless the query needs at most this many
 # Kinds whose exact value an index entry holds; for others it may hold another value that is equal.
@@ -71,8 +72,17 @@ def _by_branches(whole: _Scan, either: plan.Expression, other: PhysicalNode,
     sort_cost = SORT_COST if wanted is not None and wanted.order else 0.0
     parts: list[PhysicalNode] = []
     rows = cost = 0.0
+
+    def by_index(condition: plan.Expression) -> plan.Expression:
+        """A subquery with few rows gives the keys to read."""
+        if condition.__class__ is not plan.Subquery:
+            return condition
+        from phantomdb.core.query.planning.memberships import as_array
+        among = as_array(condition, {column.id for column in whole.columns})
+        return among if among is not None and preparer.subplans([among])[0].rows <= MOST_KEYS else condition
+
     for branch in branches(either):
-        branch_scan = _Scan(preparer, keyed, [*others, *conjuncts(branch)], None)
+        branch_scan = _Scan(preparer, keyed, [*others, *map(by_index, conjuncts(branch))], None)
         part = branch_scan.physical()
         rows += part.rows
         cost += part.cost + part.rows * (ROW_COST + SORT_COST + sort_cost)

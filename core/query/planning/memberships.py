@@ -1,0 +1,52 @@
+"""Turns a subquery that a column is looked up in into an array, by which a scan can use the column's index.
+
+    id IN (SELECT note FROM share WHERE reader = $1)                        id = ANY (ARRAY(SELECT note FROM share
+    EXISTS (SELECT FROM share WHERE note = id AND reader = $1)                              WHERE reader = $1))
+
+On their own these are semi-joins. This is for a branch of an OR, which is what two policies of a table make.
+"""
+from __future__ import annotations
+
+from collections.abc import Set
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.query import plan
+from phantomdb.core.query.planning.facts import VOLATILE, facts
+from phantomdb.core.query.planning.optimizer import conjuncts, filtered
+from phantomdb.core.values import BOOL, Kind, array
+
+_KINDS = frozenset({Kind.INT, Kind.TEXT, Kind.UUID, Kind.BYTES, Kind.DATE})
+_Parts = tuple[plan.Expression, plan.Node, plan.Column]      # what is looked up, in which rows, in which column
+
+
+def as_array(condition: plan.Expression, own: Set[int]) -> plan.Call | None:
+    """A condition that is true for the same rows of the scan with the columns `own`; None: there is none."""
+    parts: _Parts | None = None
+    match condition:
+        case plan.Subquery(kind=plan.SubqueryKind.ANY, operator="=", left=(left,), outputs=(output,)):
+            parts = left, condition.plan, output
+        case plan.Subquery(kind=plan.SubqueryKind.EXISTS, plan=node):
+            parts = _without_equality(node.input if isinstance(node, plan.Project) else node, own)
+    if parts is None or facts(condition).traits & VOLATILE:
+        return None
+    left, node, output = parts
+    if not isinstance(left, plan.Column) or left.id not in own or not own.isdisjoint(facts(node).columns) or (
+            left.type != output.type or left.type.kind not in _KINDS or left.type.is_padded):
+        return None
+    return plan.Call(BOOL, "= any", (left, plan.Subquery(array(left.type), plan.SubqueryKind.ARRAY, node, (output,))))
+
+
+def _without_equality(node: plan.Node, own: Set[int]) -> _Parts | None:
+    """Takes out a condition that sets a column of the node equal to one of `own`."""
+    if isinstance(node, plan.Filter):
+        conditions, inner = conjuncts(node.condition), facts(node.input).created
+        for condition in conditions:
+            if isinstance(condition, plan.Call) and condition.name == "=":
+                for one, other in (condition.arguments, condition.arguments[::-1]):
+                    if isinstance(one, plan.Column) and isinstance(other, plan.Column) and one.id in own and (
+                            other.id in inner):
+                        return one, filtered(node.input, [item for item in conditions if item is not condition]), other
+    if isinstance(node, plan.Filter) or (isinstance(node, plan.Limit) and node.is_barrier):
+        parts = _without_equality(node.input, own)
+        return parts and (parts[0], replace(node, input=parts[1]), parts[2])
+    return None
