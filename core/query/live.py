@@ -37,7 +37,7 @@ from phantomdb.core.values import BYTES, Kind, Type
 
 if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded
-    from phantomdb.core.query.planning.dependencies import Dependency
+    from phantomdb.core.query.planning.dependencies import Dependencies, Dependency
     from phantomdb.core.query.planning.links import Read
     from phantomdb.core.query.session import Session
     from phantomdb.core.tables.rows import RowTransaction
@@ -135,6 +135,8 @@ class LiveResult:
         self._running = threading.Lock()                     # guards what follows, except _outdated_ts
         self._has_keys = False                               # in columns after the query's own
         self._watched: frozenset[Dependency] = frozenset()
+        self._dependencies: Dependencies
+        self._watched_inside: frozenset[int] = frozenset()   # relations that its functions have read
         self._is_registered = False                          # the hub has `_watched`; it must before a run
         self._rows: Rows | None = None
         self._updates: dict[int, tuple[Rows | None, Any]] = {}               # by id of the previous rows
@@ -299,7 +301,7 @@ class LiveResult:
         catalog, guarded = self.session.catalog, self._guarded
         self._parameters = bound.parameters if guarded is None else guarded.parameters(self.session, bound.parameters)
         tables = {table for relation in self._watched_inside for table in catalog.tables_below(relation)}
-        self._dependencies = Dependencies(bound.query, self._parameters)
+        self._dependencies = Dependencies(bound.query, self._parameters, catalog)
         self._inside = [Dependency(table, (), (), None) for table in tables]
         self._watched, self._is_registered = frozenset((*self._dependencies.current(), *self._inside)), False
         self._follows_clock = follows_clock((bound.query, *(() if guarded is None else guarded.lifted)), catalog,

@@ -47,7 +47,8 @@ DELTAS = "Deltas"
 _TYPES = ("", "Aggregate", "Avg", "Connection", "CountDistinct", "Delta", "Deltas", "Edge", "Extreme", "Group",
           "GroupKey", "GroupOrder", "GroupWhere", "Insert", "Key", "Order", "Set", "SetMany", "SetOne", "SetSome",
           "Sum", "Where")
-_TYPES_OF_RELATIONS = ("AggregateOrder", "AggregateWhere")   # named last, so that they take no name of the above
+# Named later, in turn, so that they take no name of those above.
+_LATER_TYPES = ("AggregateOrder", "AggregateWhere"), ("Inc", "Upsert")
 NODE_ID = "_nodeId"                      # of each row with a primary key: see nodes.py
 DOCUMENT = "_doc"                        # of a collection: the whole document
 CONNECTIVES = ("and", "or", "not")       # of a where, beside its attributes
@@ -274,7 +275,7 @@ def entities(catalog: Catalog, database: str, known: Callable[[Table], KnownFiel
                 entity.attributes, entity.keys = old.attributes, old.keys
             else:
                 _add_columns(entity)
-    for kinds in (_TYPES, _TYPES_OF_RELATIONS):
+    for kinds in (_TYPES, *_LATER_TYPES):
         for number in sorted(by_id):
             types.claim(by_id[number], kinds)
     _name_fields(by_id, names)

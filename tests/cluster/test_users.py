@@ -26,8 +26,8 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Server]]:
     try:
         with phantomdb.connect(started[0].url) as db:
             db.sql(NOTES)
-        started.append(Server(folder / "2", "--join", started[0].address, *options))
-        eventually(lambda: are_equal(started[0], 2))
+        started += [Server(folder / name, "--join", started[0].address, *options) for name in ("2", "3")]
+        eventually(lambda: are_equal(started[0], 3))
         yield started
     finally:
         for server in started:

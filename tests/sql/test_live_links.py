@@ -22,8 +22,7 @@ SHARED = ["owner = 0 OR id IN (SELECT note FROM share WHERE reader = 0)",
           "owner = 0 OR EXISTS (SELECT FROM share WHERE note = n.id AND reader = 0)"]
 NARROWED = [*(f"SELECT n.id, title, name FROM (SELECT * FROM note n WHERE {test}) n LEFT JOIN person p ON p.id = owner"
               for test in SHARED),
-            "SELECT title, (SELECT name FROM person WHERE id = owner) FROM share JOIN note ON id = note "
-            "WHERE reader = 0"]
+            "SELECT title, (SELECT name FROM person WHERE id = owner) FROM share, note WHERE id = note AND reader = 0"]
 OTHERS = [
     "SELECT id, title FROM note WHERE owner = 0 OR editor = 0 OR owner = 1 AND title = '1'",
     "SELECT id FROM note WHERE owner = 0 OR id NOT IN (SELECT note FROM share WHERE reader = 1)",
@@ -89,6 +88,12 @@ def test_rows_of_others_run_no_query(db: phantomdb.Database, monkeypatch: pytest
     db.sql("UPDATE note SET title = '' WHERE id = 2; UPDATE person SET name = '' WHERE id = 2; "
            "INSERT INTO note VALUES (3, 3); INSERT INTO share VALUES (3, 1)")
     assert live.next(0) is None
+
+
+def test_no_table_is_scanned_for_a_link(db: phantomdb.Database) -> None:
+    text = "SELECT name FROM note n JOIN person p ON p.id = n.id WHERE {} = 0"
+    assert [db.live(text.format(column))._result._dependencies.has_links for column in ("owner", "editor")] == [
+        True, False]
 
 
 @pytest.mark.parametrize("test", SHARED)

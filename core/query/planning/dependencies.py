@@ -23,7 +23,9 @@ from phantomdb.core.catalog.objects import Function, Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported, QueryError
 from phantomdb.core.query.functions import registry
-from phantomdb.core.query.planning.links import Read, Stored, Term, TermFinder, bare, is_hashed, linked_values
+from phantomdb.core.query.planning.links import (
+    Read, Stored, Term, TermFinder, bare, is_hashed, is_indexed, linked_values,
+)
 from phantomdb.core.query.planning.optimizer import conjunction, conjuncts, push_conditions
 from phantomdb.core.query.planning.rewrite import columns_of, substitute, walk
 from phantomdb.core.query.rows.evaluate import compile_expression, is_immutable_cast
@@ -50,9 +52,10 @@ class _Restricted(NamedTuple):
 
 class Dependencies:
     """Of a query with its parameters. FeatureNotSupported: it reads the catalog's own tables, whose changes cannot be
-    watched."""
+    watched. Without a `catalog` no links are followed."""
 
-    def __init__(self, query: plan.Query, parameters: Sequence[Value] = ()) -> None:
+    def __init__(self, query: plan.Query, parameters: Sequence[Value] = (), catalog: Catalog | None = None) -> None:
+        self._catalog = catalog
         names = _aliases(query)
         scans = [_Restricted(scan, [_renamed(condition, names) for condition in conditions])
                  for scan, conditions in _scans(push_conditions(query.plan), [])]
@@ -107,7 +110,8 @@ class Dependencies:
                         by_place[number, column] for column in plain.columns]), plain.values)] if plain.columns
                         else finder.of_all(number, self._scans[number].conditions)):
                     self._terms[number] = terms
-                    if number not in self._crowded:
+                    if number not in self._crowded and self._catalog is not None and all(
+                            is_indexed(self._catalog.get(plain.table), term) for term in terms):
                         sources[number] = terms
         wanted = dict.fromkeys([term.source for terms in self._terms.values() for term in terms if term.source])
         self._wanted = {number: tuple([item for item in wanted if item.scan == number])

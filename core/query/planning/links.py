@@ -17,6 +17,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
+from phantomdb.core.catalog.objects import IndexState, Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.planning.optimizer import conjunction, conjuncts
 from phantomdb.core.query.planning.rewrite import chain
@@ -110,6 +111,13 @@ def _met(node: plan.Node) -> Iterator[plan.Expression]:
         yield from (*conjuncts(node.condition), *_met(node.left), *_met(node.right))
 
 
+def is_indexed(table: object, term: Term) -> bool:
+    """Whether the rows of a term can be found without reading the table, which the query itself may never do."""
+    return isinstance(table, Table) and not {item.column for item in (*term.columns, term.linked) if item}.isdisjoint((
+        table.primary_key[0], *(index.columns[0].column for index in table.indexes if index.state is IndexState.PUBLIC
+                                and index.predicate is None and not index.columns[0].path)))
+
+
 def linked_values(table: int, terms: Sequence[Term], wanted: tuple[Stored, ...],
                   known: Mapping[Stored, Collection[Value]], read: Read) -> dict[Stored, set[Value]] | None:
     """The values of the `wanted` columns in the rows of a scan's terms. `known`: those of earlier scans. None: there
@@ -118,22 +126,21 @@ def linked_values(table: int, terms: Sequence[Term], wanted: tuple[Stored, ...],
     for term in terms:
         among = [] if term.source is None else [list(known[term.source])]
         if among != [[]]:
-            rows += read(_query(table, term._replace(values=()), wanted), [*term.values, *among])
+            rows += read(_query(table, term.columns, term.linked, wanted), [*term.values, *among])
         if len(rows) > MOST_ROWS:
             return None
     return {column: {row[position] for row in rows} - {None} for position, column in enumerate(wanted)}
 
 
 @lru_cache(maxsize=256)
-def _query(table: int, term: Term, wanted: tuple[Stored, ...]) -> plan.Query:
+def _query(table: int, fixed: tuple[Stored, ...], linked: Stored | None, wanted: tuple[Stored, ...]) -> plan.Query:
     """The same object for all subscribers, so that they share its prepared plan."""
-    named = (*wanted, *term.columns, *([term.linked] if term.linked else ()))
+    named = (*wanted, *fixed, *([linked] if linked else ()))
     columns = {item: plan.Column(item.type, item.column) for item in named}
     tests: list[plan.Expression] = [plan.Call(BOOL, "=", (columns[item], plan.Parameter(item.type, index)))
-                                    for index, item in enumerate(term.columns)]
-    if term.linked is not None:
-        tests.append(plan.Call(BOOL, "= any", (columns[term.linked],
-                                               plan.Parameter(array(term.linked.type), len(tests)))))
+                                    for index, item in enumerate(fixed)]
+    if linked is not None:
+        tests.append(plan.Call(BOOL, "= any", (columns[linked], plan.Parameter(array(linked.type), len(tests)))))
     scan = plan.Scan(table, tuple([plan.ScanColumn(column, item.column) for item, column in columns.items()]))
     node = plan.Limit(plan.Filter(scan, conjunction(tests) or plan.TRUE), plan.Literal(INT, MOST_ROWS + 1))
     return plan.Query(node, ("",) * len(wanted), tuple([columns[item] for item in wanted]))

@@ -36,6 +36,7 @@ CREATE TABLE share (
     PRIMARY KEY (note_id, person_id),
     FOREIGN KEY (owner_id, note_id) REFERENCES note (owner_id, id) ON DELETE CASCADE);
 CREATE INDEX ON share (person_id);
+CREATE INDEX ON share (owner_id, note_id);
 
 -- -------------------------------------------------------------------- who may do what
 
@@ -67,11 +68,10 @@ BEGIN
         ON CONFLICT (note_id, person_id) DO UPDATE SET may_edit = excluded.may_edit;
 END $$;
 
--- A computed field: Note.isEditable.
-CREATE FUNCTION note_is_editable(n note) RETURNS boolean LANGUAGE sql STABLE AS $$
-    SELECT n.owner_id = me() OR EXISTS (SELECT FROM share WHERE note_id = n.id AND person_id = me() AND may_edit) $$;
+-- A computed field: Note.isMine.
+CREATE FUNCTION note_is_mine(n note) RETURNS boolean LANGUAGE sql STABLE AS $$ SELECT n.owner_id = me() $$;
 
-GRANT EXECUTE ON FUNCTION share_note, note_is_editable TO member;
+GRANT EXECUTE ON FUNCTION share_note, note_is_mine TO member;
 
 -- -------------------------------------------------------------------- logging in
 
