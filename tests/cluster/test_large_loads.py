@@ -1,4 +1,4 @@
-"""Loads that are larger than a transaction, where all nodes share one log."""
+"""Loads that are larger than a transaction's memory, where all nodes share one log."""
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -10,10 +10,9 @@ import pyarrow as pa
 import pytest
 from servers import Nearby, eventually
 
-from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.query.errors import UniqueViolation
 
-ROWS = 40_000                            # 5 MB, and a transaction may have 1.2 MB
+ROWS = 40_000                            # 5 MB, and a transaction spills beyond 1.2 MB
 
 
 @pytest.fixture
@@ -39,8 +38,8 @@ def test_a_large_load_arrives_everywhere(db: Any) -> None:
     assert db.sql("SELECT count(*), max(id) FROM item").fetchall() == [(ROWS, ROWS - 1)]
     second = db.second.home.database
     assert eventually(lambda: second.sql("SELECT count(*) FROM item").fetchall() == [(ROWS,)])
-    with pytest.raises(LimitExceeded, match="in parts"):
-        db.load("item", table(list(range(ROWS, 2 * ROWS))))  # into a table with rows it is one transaction
+    assert db.load("item", table(list(range(ROWS, 2 * ROWS)))) == ROWS
+    assert second.sql("SELECT count(*) FROM item").fetchall() == [(2 * ROWS,)]
 
 
 def test_one_that_fails_leaves_nothing(db: Any) -> None:
