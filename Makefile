@@ -29,6 +29,14 @@ SHORTCUT_TESTS := tests/sql/test_routine_sessions.py tests/documents/test_semant
   tests/documents/test_longs.py tests/client/test_values_alike.py \
   $(patsubst %,tests/unit/test_%.py,clients_parity dbapi document graphql_mutations graphql_queries mongo sql_changes \
   sql_collections triggers)
+# Tests that run once more with every table spread over two groups: a sample in CI, and all in test-long.
+SPREAD_SAMPLE := tests/concurrency/test_hermitage.py tests/documents/test_semantics.py \
+  $(patsubst %,tests/unit/test_%.py,graphql_mutations references sql_locking triggers)
+SPREAD_TESTS := $(SPREAD_SAMPLE) tests/sql tests/graphql tests/postgresql/test_recorded_answers.py \
+  tests/postgresql/test_answers.py tests/conformance/test_sqllogictest.py tests/concurrency/test_read_committed.py \
+  $(patsubst %,tests/unit/test_%.py,copy document document_collections document_plans document_stages document_updates \
+  graphql_queries graphql_relations graphql_subscriptions history live sql_alter_type sql_changes sql_collections \
+  sql_definitions sql_queries)
 RANGE_TOOLS := httpx hypothesis pytest pytest-xdist
 # Tests go to all processors, but for those with threads of their own. `lint` has run its own two.
 PARALLEL := -n logical --dist worksteal --ignore=tests/concurrency --ignore=tests/test_tidy.py \
@@ -41,7 +49,7 @@ unexport PYTHONPATH PYTHONHOME PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 .PHONY: help build extensions build-tested demo serve cluster test test-fast test-long test-long-sample test-debug \
-        test-shortcuts test-address test-lowest test-newest lint bench debug lock upgrade clean distclean
+        test-shortcuts test-spread test-address test-lowest test-newest lint bench debug lock upgrade clean distclean
 
 help:
 	@sed -n '3,13s/^# *//p' Makefile
@@ -111,7 +119,14 @@ test-shortcuts: build-tested
 	@echo "== tests, a sample without fast paths"
 	@PHANTOMDB_SHORTCUTS=off $(BIN)/pytest -q $(PARALLEL) $(SHORTCUT_TESTS)
 
+test-spread: export HYPOTHESIS_PROFILE ?= ci
+test-spread: build-tested
+	@echo "== tests, a sample with every table spread"
+	@$(BIN)/pytest -q --spread -n logical --dist worksteal $(SPREAD_SAMPLE)
+
 test-long: lint test-shortcuts test-debug test-address test-newest
+	@echo "== tests, with every table spread"
+	@$(BIN)/pytest -q --spread -n logical --dist worksteal $(SPREAD_TESTS)
 	@if $(BIN)/python -c 'import sys; sys.exit(sys.version_info >= (3, 13))'; then $(MAKE) test-lowest; fi
 	@echo "== tests, all: threads"
 	@$(BIN)/pytest -q $(DURATIONS) -m "long or not long" tests/concurrency

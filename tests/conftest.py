@@ -38,6 +38,12 @@ def pytest_configure(config: pytest.Config) -> None:
         spread_everything(pytest.MonkeyPatch())
 
 
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if config.getoption("--spread"):
+        from spread_everything import skip_what_needs_the_root
+        skip_what_needs_the_root(items)
+
+
 @pytest.fixture(scope="session")
 def released() -> Release:
     """The newest released commit, built. For long tests."""

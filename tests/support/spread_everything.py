@@ -16,6 +16,23 @@ from phantomdb.core.tables.rows import TableStore
 from phantomdb.testing.local_groups import LocalGroups
 
 GROUPS = 2
+_FILES = "looks at the root's files or entries"
+_INGEST = "expects a load to be installed as tables"
+# The beginnings of names of tests that cannot pass here.
+SKIPPED = {
+    "test_a_power_cut": "LocalGroups is not made to outlive a power cut",
+    "test_compaction_drops_what_nobody_can_read": _FILES,
+    "test_retention_keeps_versions": _FILES,
+    "test_a_large_load": _INGEST,
+    "test_a_moment_parts_what_came_before": "without a network a commit ends before the time that it bears",
+    "test_an_index_is_used": "a scan of a small table takes fewer trips",
+}
+
+
+def skip_what_needs_the_root(items: list[pytest.Item]) -> None:
+    for item in items:
+        if reason := next((reason for name, reason in SKIPPED.items() if item.name.startswith(name)), None):
+            item.add_marker(pytest.mark.skip(reason=reason))
 
 
 def spread_everything(patch: pytest.MonkeyPatch) -> None:
