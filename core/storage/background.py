@@ -161,7 +161,7 @@ class Background:
         return self._flush_memtables(partition, self.control.immutable_memtables(partition))
 
     def _collectable(self) -> tuple[list[int], int]:
-        """(snapshots, horizon) as returned by Engine.collectable(). If the machine's clock was ahead and has been
+        """(snapshots, horizon) as returned by collectable(). If the machine's clock was ahead and has been
         corrected, commits continue from its latest time, and only our own record tells which versions are old."""
         now, retention_s = time.monotonic(), self.options.retention_s
         with self.store.mutex:
@@ -170,7 +170,7 @@ class Background:
             while len(self._seen) > 1 and self._seen[1][0] <= now - retention_s:
                 self._seen.popleft()
             seen_s, old_ts = self._seen[0]
-        return self.engine.collectable(round(retention_s * 1000), old_ts if seen_s <= now - retention_s else 0)
+        return self.control.collectable(round(retention_s * 1000), old_ts if seen_s <= now - retention_s else 0)
 
     def _flush_memtables(self, partition: int, memtables: list[MemtableHandle]) -> bool:
         if not memtables:

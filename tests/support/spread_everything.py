@@ -17,6 +17,7 @@ from phantomdb.testing.local_groups import LocalGroups
 
 GROUPS = 2
 _FILES = "looks at the root's files or entries"
+_PLAN = "expects the plan for a table of the root"
 _INGEST = "expects a load to be installed as tables"
 # The beginnings of names of tests that cannot pass here.
 SKIPPED = {
@@ -25,7 +26,9 @@ SKIPPED = {
     "test_retention_keeps_versions": _FILES,
     "test_a_large_load": _INGEST,
     "test_a_moment_parts_what_came_before": "without a network a commit ends before the time that it bears",
-    "test_an_index_is_used": "a scan of a small table takes fewer trips",
+    "test_an_index_is_used": _PLAN,
+    "test_reads_do_not_grow_with_the_rows_around": _PLAN,
+    "test_a_change_stream_goes_on_behind_its_token": "expects the changes of one commit in the order of their writes",
 }
 
 

@@ -35,5 +35,5 @@ def test_old_is_what_was_visible_long_ago() -> None:
         db.kv.put(b"a", b"1")
         timestamp = db.timestamp
         db.kv.put(b"a", b"2")
-        assert db.store.engine.collectable(3_600_000, 0)[1] < timestamp
-        assert db.store.engine.collectable(3_600_000, timestamp)[1] == timestamp
+        assert db.store.control.collectable(3_600_000, 0)[1] < timestamp
+        assert db.store.control.collectable(3_600_000, timestamp)[1] == timestamp

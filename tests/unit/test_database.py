@@ -566,7 +566,7 @@ def test_the_oldest_readable_timestamp_can_be_read(opened: Opener) -> None:
     db.kv.put(b"a", b"1")
     db.flush()
     db.kv.put(b"a", b"2")
-    db.store.engine.collectable(0, 0)                        # as a flush or compaction begins, before its edit
+    db.store.control.collectable(0, 0)                        # as a flush or compaction begins, before its edit
     oldest = db.stats()["oldest_readable_ts"]
     with db.kv.snapshot(oldest) as snapshot:
         assert snapshot.get(b"a") == b"2"

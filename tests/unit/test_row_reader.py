@@ -216,7 +216,7 @@ def test_another_catalog_is_noticed(house: House) -> None:
     assert [len(found) for found in answers(version_of(house))] == [1, 1, 10, 3]
     assert all(found is STALE for found in answers(b""))
     # no snapshot is left behind
-    assert house.database.store.engine.collectable(0, 0)[0] == []
+    assert house.database.store.control.collectable(0, 0)[0] == []
 
 
 # -------------------------------------------------------------------- what is validated
@@ -324,7 +324,7 @@ def test_wrong_arguments(house: House) -> None:
             reader.get(None, values)
     with pytest.raises(ValueError, match="invalid source or position"):
         RowReader(house.database.store.engine, b"", layout.keys.codec, layout.record_codec, [(0, 1, None, None)])
-    assert house.database.store.engine.collectable(0, 0)[0] == []
+    assert house.database.store.control.collectable(0, 0)[0] == []
 
 
 def test_a_key_that_is_too_long(house: House) -> None:

@@ -231,7 +231,7 @@ def test_a_transaction_of_a_known_catalog(house: House) -> None:
     with pytest.raises(RetryableConflict):
         core.commit()
     assert start() is None
-    assert store.engine.collectable(0, 0)[0] == []
+    assert store.control.collectable(0, 0)[0] == []
     assert house.rows(table) == [(1, 1)]
 
 

@@ -24,7 +24,7 @@ from ..storage.hashing cimport key_hash
 from ..storage.keyspace cimport load_value
 from ..storage.memtable cimport memtable_entry_bytes
 from ..storage.platform cimport add_u32, load_ptr, load_u64, mutex_lock, mutex_trylock, mutex_unlock, put_u64
-from ..storage.read_set cimport ReadSet, read_set_add_key, read_set_begin_range, read_set_free, read_set_new
+from ..storage.read_set cimport read_set_add_key, read_set_begin_range, read_set_free, read_set_new
 from ..storage.scan cimport Row, Scan, open_local_scan
 from ..storage.spread cimport (CLAIMS_LOST, MUST_WAIT, NEEDS_TICK, ROOM_SIZE, SLOTS_PER_TREE, TREE_COUNT, Spread,
                                next_stamp)

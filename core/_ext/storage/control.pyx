@@ -7,16 +7,18 @@ cimport cython
 
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
-from libc.stdlib cimport calloc, malloc
+from libc.stdlib cimport calloc, free, malloc
+from libc.string cimport memcpy
 
 from .compaction cimport ValueLogHandle
 from .engine cimport WORK_COMPACT, WORK_FLUSH, WORK_LOG, WORK_STOP, Engine
 from .gaps cimport gaps_clear
 from .guard cimport guard_poll, guard_synchronize
+from .limits cimport TIMESTAMP_LOGICAL_BITS
 from .log cimport (log_bytes, log_current_segment, log_durable_lsn, log_end_lsn, log_prepare, log_release,
                    log_wait_durable)
 from .memtable cimport Memtable, MemtableHandle, memtable_retain
-from .platform cimport (add_u32, add_u64, condition_broadcast, condition_wait_ms, full_fence, load_u32,
+from .platform cimport (add_u32, add_u64, coarse_unix_ms, condition_broadcast, condition_wait_ms, full_fence, load_u32,
                         load_u64, monotonic_ns, mutex_lock, mutex_unlock, store_u32, store_u64, sub_u32)
 from .spread cimport Spread, next_stamp
 from .status cimport INVALID, NO_OFFSET, READ_ONLY, fail, raise_status
@@ -311,6 +313,43 @@ cdef class EngineControl:
                 guard_synchronize(engine.guard)
                 if engine.guard.deferred_count == 0:
                     break
+
+    def collectable(self, uint64_t retention_ms, uint64_t old_ts):
+        """(sorted open snapshots, horizon): what a compaction that starts now must keep. From now on, `as_of` reads
+        before the horizon are refused. `old_ts`: a timestamp that was visible more than `retention_ms` ago by the
+        monotonic clock."""
+        cdef Engine engine = self.engine
+        cdef uint64_t horizon, keep_ms = coarse_unix_ms()
+        cdef uint64_t *copy
+        cdef size_t count, i
+        keep_ms = keep_ms - retention_ms if keep_ms > retention_ms else 0
+        # The holder of this lock must not wait for the GIL, because snapshots are closed with the GIL held.
+        with nogil:
+            mutex_lock(&engine.snapshot_mutex)
+            count = engine.snapshot_count
+            copy = <uint64_t *> malloc((count + 1) * sizeof(uint64_t))
+            horizon = load_u64(&engine.visible_ts)
+            if retention_ms and keep_ms << TIMESTAMP_LOGICAL_BITS < horizon:    # 0: commits of this millisecond too
+                horizon = max(keep_ms << TIMESTAMP_LOGICAL_BITS, old_ts)
+            horizon = min(horizon, (<Spread *> engine.spread).kept_ts or horizon)
+            if copy != NULL:
+                if count:
+                    memcpy(copy, engine.snapshots, count * sizeof(uint64_t))
+                # A feed's position is among the snapshots, and the feed needs every later version.
+                if load_u32(&engine.watchers):
+                    for i in range(count):
+                        if copy[i] < horizon:
+                            horizon = copy[i]
+                if horizon > engine.gc_floor_ts:
+                    engine.gc_floor_ts = horizon
+                horizon = engine.gc_floor_ts
+            mutex_unlock(&engine.snapshot_mutex)
+        if copy == NULL:
+            raise MemoryError()
+        try:
+            return sorted({copy[i] for i in range(count)}), horizon
+        finally:
+            free(copy)
 
     def gc_floor_ts(self):
         """The oldest timestamp that `as_of` reads may use."""

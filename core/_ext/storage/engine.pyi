@@ -46,8 +46,6 @@ class Engine:
     @property
     def in_child(self) -> bool:
         """Whether this is a forked child of the process that opened the engine."""
-    def collectable(self, retention_ms: int, old_ts: int) -> tuple[list[int], int]:
-        """(sorted open snapshots, horizon): what a compaction that starts now must keep."""
     def refuse(self) -> None:
         """Makes every further call raise DatabaseClosed; background work may still finish."""
     def close(self, remove_log: bool) -> None:

@@ -12,8 +12,7 @@ outside the lock, and share one sync.
 """
 cimport cython
 from libc.stdint cimport uint32_t, uint64_t
-from libc.stdlib cimport calloc, free, malloc, realloc
-from libc.string cimport memcpy
+from libc.stdlib cimport calloc, free, realloc
 from posix.unistd cimport write
 
 from .batch cimport Operation, operation_get
@@ -25,11 +24,11 @@ from .gaps cimport DeadKeys, gaps_add, gaps_cut, gaps_free, gaps_new
 from .guard cimport guard_defer, guard_enter, guard_exit, guard_free, guard_new, guard_synchronize
 from .hashing cimport key_hash
 from .late cimport LATE_SLOT, late_add_room, late_note, late_timestamp
-from .limits cimport MAX_MEMTABLES, MAX_PARTITIONS, TIMESTAMP_LOGICAL_BITS
+from .limits cimport MAX_MEMTABLES, MAX_PARTITIONS
 from .log cimport log_append, log_close, log_current_segment, log_wait_durable
 from .memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_add_tombstone, memtable_defer_order,
                         memtable_entry_bytes, memtable_insert, memtable_new, memtable_prefetch, memtable_release)
-from .platform cimport (add_u32, add_u64, coarse_unix_ms, condition_broadcast, condition_destroy,
+from .platform cimport (add_u32, add_u64, condition_broadcast, condition_destroy,
                         condition_init, condition_wait_ms, full_fence, load_u32, load_u64, monotonic_ns,
                         mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock, sleep_us, store_ptr,
                         store_u32, store_u64, sub_u32, watch_forks)
@@ -625,42 +624,6 @@ cdef class Engine:
             is_protected = True
         mutex_unlock(&self.snapshot_mutex)
         return not is_protected
-
-    def collectable(self, uint64_t retention_ms, uint64_t old_ts):
-        """(sorted open snapshots, horizon): what a compaction that starts now must keep. From now on, `as_of` reads
-        before the horizon are refused. `old_ts`: a timestamp that was visible more than `retention_ms` ago by the
-        monotonic clock."""
-        cdef uint64_t horizon, keep_ms = coarse_unix_ms()
-        cdef uint64_t *copy
-        cdef size_t count, i
-        keep_ms = keep_ms - retention_ms if keep_ms > retention_ms else 0
-        # The holder of this lock must not wait for the GIL, because snapshots are closed with the GIL held.
-        with nogil:
-            mutex_lock(&self.snapshot_mutex)
-            count = self.snapshot_count
-            copy = <uint64_t *> malloc((count + 1) * sizeof(uint64_t))
-            horizon = load_u64(&self.visible_ts)
-            if retention_ms and keep_ms << TIMESTAMP_LOGICAL_BITS < horizon:    # 0: commits of this millisecond too
-                horizon = max(keep_ms << TIMESTAMP_LOGICAL_BITS, old_ts)
-            horizon = min(horizon, (<Spread *> self.spread).kept_ts or horizon)
-            if copy != NULL:
-                if count:
-                    memcpy(copy, self.snapshots, count * sizeof(uint64_t))
-                # A feed's position is among the snapshots, and the feed needs every later version.
-                if load_u32(&self.watchers):
-                    for i in range(count):
-                        if copy[i] < horizon:
-                            horizon = copy[i]
-                if horizon > self.gc_floor_ts:
-                    self.gc_floor_ts = horizon
-                horizon = self.gc_floor_ts
-            mutex_unlock(&self.snapshot_mutex)
-        if copy == NULL:
-            raise MemoryError()
-        try:
-            return sorted({copy[i] for i in range(count)}), horizon
-        finally:
-            free(copy)
 
     # ---------------------------------------------------------------- opening and closing
 
