@@ -1,6 +1,6 @@
 """What groups cost a node of five: processor time when idle, bytes, and the pause after a kill -9.
 
-    python asv_bench/groups.py [--megabytes 1000] [--idle 10] [--kills 3] [--folder DIR]
+    python asv_bench/groups.py [--megabytes 1000] [--rest 80] [--idle 10] [--kills 3] [--folder DIR]
 
 Rows have 1,000 random bytes, so that nothing is saved by compression. Bytes are those of whole folders, logs included.
 """
@@ -12,6 +12,7 @@ import os
 import subprocess
 import tempfile
 import time
+from collections import Counter
 from pathlib import Path
 
 from scaling import Cluster, processor_time, started
@@ -20,16 +21,24 @@ import phantomdb
 from phantomdb.client.cluster import ask_once, nodes_at
 from phantomdb.core.errors import PhantomError
 
+KINDS = (".table", ".values", ".log")
 ROWS_A_COMMIT = 2000
 SETTLE_S = 6.0                           # until groups are quiet, or have the leaders of the map again
 
 
-def folder_bytes(folder: Path) -> int:
-    total = 0
+def bytes_by_kind(folder: Path) -> Counter[str]:
+    sizes: Counter[str] = Counter()
     for file in folder.rglob("*"):
         with contextlib.suppress(FileNotFoundError):         # a compaction has removed it
-            total += file.stat().st_blocks * 512
-    return total
+            sizes[file.suffix if file.suffix in KINDS else "other"] += file.stat().st_blocks * 512
+    return sizes
+
+
+def print_bytes(when: str, nodes: Path, one: int) -> None:
+    fullest = max(map(bytes_by_kind, nodes.iterdir()), key=Counter.total)
+    parts = ", ".join(f"{fullest[kind] / 1e6:,.0f} MB {kind}" for kind in KINDS)
+    print(f"the fullest node {when}: {parts}; against one closed database {fullest.total() / one:.2f} x, "
+          f"without logs {(fullest.total() - fullest['.log']) / one:.2f} x")
 
 
 def load(target: str, megabytes: int) -> None:
@@ -74,6 +83,7 @@ def pause_after_kill(cluster: Cluster, addresses: list[str], index: int) -> floa
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--megabytes", type=int, default=1000)
+    parser.add_argument("--rest", type=float, default=80, help="seconds after the load: longer than retention_s")
     parser.add_argument("--idle", type=float, default=10, help="seconds")
     parser.add_argument("--kills", type=int, default=3, choices=range(6), help="the first is the root's leader")
     parser.add_argument("--folder", help="for the data; the folder of temporary files")
@@ -86,12 +96,10 @@ def main() -> None:
         if options.megabytes:
             load(f"phantomdb://{cluster.leader}", options.megabytes)
             load(f"{name}/one", options.megabytes)
-            one = folder_bytes(Path(name, "one"))
-            sizes = [folder_bytes(folder) for folder in Path(name, "five").iterdir()]
-            logs = max(sum(file.stat().st_size for file in folder.rglob("*.log"))
-                       for folder in Path(name, "five").iterdir())
-            print(f"one closed database: {one / 1e6:,.0f} MB; the fullest node: {max(sizes) / 1e6:,.0f} MB, "
-                  f"{max(sizes) / one:.2f} x; without {logs / 1e6:,.0f} MB of logs {(max(sizes) - logs) / one:.2f} x")
+            one = bytes_by_kind(Path(name, "one")).total()
+            print_bytes("after the load", Path(name, "five"), one)
+            time.sleep(options.rest)
+            print_bytes(f"{options.rest:g} s later", Path(name, "five"), one)
         pauses = [pause_after_kill(cluster, addresses, index) for index in range(options.kills)]
         if pauses:
             print("new leaders after kill -9:", ", ".join(f"{pause_s:.2f} s" for pause_s in pauses))

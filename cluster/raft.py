@@ -33,6 +33,7 @@ from zlib import crc32
 
 from phantomdb.cluster.leader import ChangeRefused, Leader
 from phantomdb.cluster.log import Log, LogFull, Section
+from phantomdb.cluster.members import node_of
 from phantomdb.cluster.messages import (
     TERMS_MAX,
     AnyMessage,
@@ -151,7 +152,7 @@ class Raft(RaftState):
                 self._count(message.sender, now)
             return
         if message.term > self.term:
-            self._become_follower(message.term, now, f"node {message.sender} is in a later term")
+            self._become_follower(message.term, now, f"node {node_of(message.sender)} is in a later term")
         elif message.term < self.term:
             if isinstance(message, Heartbeat | Append | Behind):     # from a leader that does not know it was deposed
                 self.send(HeartbeatReply(self.replica, message.sender, self.term, 0))
@@ -261,7 +262,7 @@ class Raft(RaftState):
     def _become_follower(self, term: int, now: float, reason: str) -> None:
         if self.leading:
             if self.leading.transferee and self.leading.has_sent_take_over:
-                reason = f"it has handed over to node {self.leading.transferee}"
+                reason = f"it has handed over to node {node_of(self.leading.transferee)}"
             self.log.follow()
             self.term_index.newest.last = self.log.last
             unread = self.leading.rounds.unread()
@@ -311,7 +312,8 @@ class Raft(RaftState):
             self._set_role(Role.FOLLOWER, "it has won the election, but its disk is full")
         else:
             self.leader = self.replica
-            self._set_role(Role.LEADER, f"it has the votes of {', '.join(map(str, sorted(self._votes)))}")
+            voters = sorted(map(node_of, self._votes))
+            self._set_role(Role.LEADER, f"it has the votes of {', '.join(map(str, voters))}")
 
     def _ask_for_votes(self, term: int, *, is_pre_vote: bool = False, is_transfer: bool = False) -> None:
         self._attempts += 1
@@ -351,7 +353,7 @@ class Raft(RaftState):
             self.send(VoteReply(self.replica, candidate, message.term if granted else self.term, granted, True))
             return
         if message.term > self.term:
-            self._become_follower(message.term, now, f"node {candidate} campaigns in a later term")
+            self._become_follower(message.term, now, f"node {node_of(candidate)} campaigns in a later term")
         granted = (message.term == self.term and self.vote in (0, candidate) and not self.leader
                    and self._is_up_to_date(message))
         if granted:
@@ -373,7 +375,7 @@ class Raft(RaftState):
         self.leader = leader
         if self.role is not Role.FOLLOWER or self._followed != (leader, self.term):
             self._followed = leader, self.term
-            self._set_role(Role.FOLLOWER, f"node {leader} leads")
+            self._set_role(Role.FOLLOWER, f"node {node_of(leader)} leads")
         self._heard = now
         self._is_lost, self._quiet_until = False, 0.0
         self._reset_election_timer(now)
@@ -387,7 +389,7 @@ class Raft(RaftState):
             self._append_entries(message)
         elif isinstance(message, TakeOver):
             if self._may_lead():
-                self._become_candidate(f"node {message.sender} has asked it to take over", is_transfer=True)
+                self._become_candidate(f"node {node_of(message.sender)} has asked it to take over", is_transfer=True)
         elif self.committed < message.start:
             self._behind = message.sender
         else:

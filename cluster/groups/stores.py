@@ -2,7 +2,7 @@
 
     write buffers   the root keeps its own; the groups together get twice as much, out of `block_cache_bytes`
     block cache     the rest: half of it in equal parts for the root and each group, half by the bytes that they hold
-    log             the groups together keep `log_kept_bytes`
+    log             each group keeps its trees' share of `log_kept_bytes`, and so bridges the same absence as the root
 """
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ class GroupStores:
         for store, count in trees.items():
             store.control.set_budgets(cache_of(store), memtable_bytes, count, 0)
             wanted = _of_the_data(root) | {"memtable_bytes": memtable_bytes * limits.MAX_MEMTABLES * count,
-                                           "log_kept_bytes": options.log_kept_bytes * count // tree_count}
+                                           "log_kept_bytes": options.log_kept_bytes * count // TREES}
             if any(getattr(store.options, name) != value for name, value in wanted.items()):
                 store.options = store.options.with_values(wanted)
 
