@@ -24,7 +24,7 @@ from phantomdb.cluster.members import node_of
 from phantomdb.cluster.node import QUIET_S, Node, begin_group
 from phantomdb.cluster.replica import ROOT, LocalReplica
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.core.errors import PhantomError, StorageError
+from phantomdb.core.errors import NotLeader, PhantomError
 
 if TYPE_CHECKING:
     from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
@@ -184,11 +184,11 @@ class Groups:
             try:
                 self._hold(group)
                 self._steer(group)
-            except StorageError as error:                    # a full disk, say
+            except (ChangeRefused, LogFull, NotLeader, TimeoutError):        # the next turn tries again
+                pass
+            except (OSError, PhantomError) as error:         # a full disk, say
                 log.warning("cluster", extra={"facts": {"group": group.number, "cannot_be_held": str(error)}})
                 self._is_ending.wait(QUIET_S)
-            except (ChangeRefused, LogFull, PhantomError, TimeoutError):     # the next turn tries again
-                pass
         if known.groups and not self.node.raft.settings.quiet_s:
             self.node.post(self._let_root_be_quiet)
         if known.groups or self.held():

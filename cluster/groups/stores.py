@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from phantomdb.core.options import StoredValue
 
 USUAL_GROUPS = 4                         # on one node; divides what cannot change while a store is open
-SEGMENT_BYTES_MIN = 64 << 10
+FILE_BYTES_MIN = 64 << 10
 _AS_THE_ROOT = ("level0_compaction_count", "level0_slowdown_count", "level0_stop_count", "temporary_folder",
                 "compaction_bytes_per_second")
 
@@ -51,7 +51,7 @@ class GroupStores:
             create=create, replicated=True, partitions=TREES, block_cache_bytes=options.block_cache_bytes // 8,
             memtable_bytes=limits.MIN_MEMTABLE_BYTES, log_kept_bytes=options.log_kept_bytes // USUAL_GROUPS,
             max_open_tables=max(16, options.max_open_tables // (2 * USUAL_GROUPS)),
-            log_segment_bytes=max(SEGMENT_BYTES_MIN, options.log_segment_bytes // USUAL_GROUPS),
+            log_segment_bytes=max(FILE_BYTES_MIN, options.log_segment_bytes // USUAL_GROUPS),
         ).with_values({name: getattr(options, name) for name in _AS_THE_ROOT} | _of_the_data(root))
         self._threads = self._threads or SharedThreads(options)
         try:
@@ -90,8 +90,11 @@ class GroupStores:
 
 
 def _of_the_data(root: LocalStore) -> dict[str, StoredValue]:
-    """The stored options. The number of levels is each store's own."""
-    return {name: getattr(root.options, name) for name in STORED if name != "level_count"}
+    """The stored options. The number of levels is each store's own. Value files are small, since the newest one
+    holds the pieces of finished transactions until it is full."""
+    options = root.options
+    return {name: getattr(options, name) for name in STORED if name != "level_count"} | {
+        "value_file_bytes": max(FILE_BYTES_MIN, options.value_file_bytes // TREES)}
 
 
 def bytes_of(store: LocalStore) -> int:

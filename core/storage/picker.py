@@ -255,7 +255,12 @@ class _Picker:
             if table.level == 0:
                 return self.level0(0.0)
             return self.push(table, 0.0) if self._deeper((table,), table.level) else self.rewrite(table)
-        return self.rewrite(table) if table.entry_count > 2 * table.key_count else None
+        if table.entry_count > 2 * table.key_count:
+            return self.rewrite(table)
+        # On a node, each large prepared transaction leaves a value that is dead at once, among many rows that are not.
+        value_bytes = sum(size for _, size in table.value_files) if self.options.replicated else 0
+        has_dead_values = table.entry_count > table.key_count and 8 * value_bytes > table.file_size
+        return self.rewrite(table) if has_dead_values else None
 
     def rewrite(self, table: TableMeta) -> Compaction:
         return self._merge("rewrite", table.level, table.level, ((table,),), 0.0)

@@ -18,9 +18,9 @@ ACCOUNTS = 40
 
 
 class Cluster:
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, **options: float) -> None:
         folder.mkdir(exist_ok=True)
-        self.folder = folder
+        self.folder, self._options = folder, SMALL_LOG | options
         self.nodes: dict[int, Nearby] = {}
 
     def begin(self, count: int) -> Cluster:
@@ -31,7 +31,7 @@ class Cluster:
 
     def start(self, number: int) -> Nearby:
         join = self.any.address if self.nodes else None      # after a restart all have new ports
-        self.nodes[number] = Nearby(self.folder / str(number), join, **SMALL_LOG)
+        self.nodes[number] = Nearby(self.folder / str(number), join, **self._options)
         return self.nodes[number]
 
     def stop(self, number: int) -> None:

@@ -5,11 +5,12 @@ import os
 import shutil
 import threading
 import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
-from servers import Nearby, eventually, groups_are_whole, spread, status
+from servers import Nearby, Server, are_equal, eventually, groups_are_whole, spread, status
 from spread_nodes import Cluster
 from typer.testing import CliRunner
 
@@ -146,3 +147,48 @@ def test_groups_share_threads_and_the_budgets_of_memory(three: Cluster) -> None:
         db.sql("INSERT INTO line SELECT 1, n, repeat(md5(n::text), 100) FROM generate_series(1, 3000) n")
         assert db.sql("SELECT count(*) FROM line WHERE head = 1").fetchone() == (3000,)
     eventually(lambda: any(store.stats()["flushes"] for store in stores[1:]))
+
+
+@pytest.mark.long
+def test_five_replicas_survive_two_killed_nodes_even_while_they_are_made(tmp_path: Path) -> None:
+    servers = [Server(tmp_path / "1")]
+    try:
+        servers += [Server(tmp_path / str(number), "--join", servers[0].address) for number in range(2, 6)]
+        eventually(lambda: are_equal(servers[0], 5))
+        with phantomdb.connect(servers[4].url) as db:
+            db.sql("CREATE TABLE item (id int PRIMARY KEY, name text UNIQUE) PARTITION BY HASH (id)")
+            db.sql("INSERT INTO item SELECT n, n::text FROM generate_series(1, 20000) n")
+            eventually(lambda: ask(nodes_at(servers[4].address), "spread", 5)["phase"] != "founding")
+            leader = status(servers[4])["leader"]
+            killed = [servers[leader - 1], servers[leader % 4]]
+            for server in killed:
+                server.process.kill()
+            survivor = next(server for server in servers if server not in killed)
+            eventually(lambda: status(survivor)["spread"]["phase"] == "spread")
+            assert eventually(lambda: db.sql("SELECT count(*) FROM item WHERE name <> ''").fetchone()) == (20000,)
+            assert "all 8" in str(db.sql("EXPLAIN SELECT * FROM item").fetchall())
+        for server in killed:
+            server.kill()
+            server.start("--join", survivor.address)
+        eventually(lambda: status(survivor)["spread"]["survives"] == 2)
+    finally:
+        for server in servers:
+            server.kill()
+
+
+@pytest.mark.long
+def test_what_prepared_transactions_have_stored_is_freed(tmp_path: Path) -> None:
+    with closing(Cluster(tmp_path, retention_s=4.0, value_file_bytes=2 << 20)) as cluster:
+        cluster.begin(3).spread_accounts()
+        with cluster.connect() as db:
+            for first in range(100, 3100, 300):
+                db.sql("INSERT INTO account SELECT n, 0, ? FROM generate_series(?::int, ?) n",
+                       [os.urandom(1000), first, first + 299])
+
+        def value_bytes() -> int:
+            for replica in cluster.groups(1).held():
+                replica.store.flush()
+            return sum(replica.store.stats()["value_bytes"] for replica in cluster.groups(1).held())
+
+        assert value_bytes()
+        eventually(lambda: not value_bytes())

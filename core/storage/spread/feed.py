@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.spread.routing import Routing
     from phantomdb.core.storage.store import LocalStore
 
-ROUND_S = 0.005                      # at least, from one round to the next: under load a round then serves many commits
+ROUND_S = 0.005                      # from a round with commits to the next: under load each then serves many
 _EVERYTHING = TABLES, bytes((TABLES[0] + 1,))
 _decode_page = msgspec.msgpack.Decoder(Page).decode
 
@@ -59,7 +59,7 @@ class SpreadFeed:
         self._sources: dict[int, _Source] = {}
         self._kept: Snapshot | None = None                   # keeps the versions that the next round may need
         self._changed, self._is_watching = threading.Event(), False
-        self._asked_s = 0.0
+        self._next_round_s = 0.0
         self._is_closed = False
         with self._rows.snapshot_at(0) as snapshot:
             self.position_ts = self._until = snapshot.timestamp if from_ts is None else min(from_ts, snapshot.timestamp)
@@ -117,18 +117,21 @@ class SpreadFeed:
     def _begin_round(self) -> None:
         if self._changed.is_set():
             self._changed, self._is_watching = threading.Event(), False
-        time.sleep(max(0.0, self._asked_s + ROUND_S - time.monotonic()))
+        if (pause_s := self._next_round_s - time.monotonic()) > 0:
+            time.sleep(pause_s)
         snapshot = self._rows.snapshot_at(0)
         if snapshot.timestamp <= self._until:
             snapshot.close()
             return
-        self._until, self._asked_s = snapshot.timestamp, time.monotonic()
+        self._until, began_s = snapshot.timestamp, time.monotonic()
         kept, self._kept = self._kept, snapshot
         try:
             self._fetch()
         finally:
             if kept is not None:
                 kept.close()
+        if any(source.commits for source in self._sources.values()):
+            self._next_round_s = began_s + ROUND_S
 
     def _next_of_round(self) -> Commit | None:
         while self.position_ts < self._until:
