@@ -273,7 +273,7 @@ def test_comments_sequences_and_visibility(sql: Sql) -> None:
 
 def test_rights(sql: Sql) -> None:
     assert call(sql, "has_table_privilege", "item", "select") is True
-    assert call(sql, "has_table_privilege", "me", "s.customer", "select") is True
+    assert call(sql, "has_table_privilege", "reader", "s.customer", "select") is True
     assert call(sql, "has_schema_privilege", "s", "usage") is True
     assert call(sql, "has_column_privilege", "item", "price", "select") is True
     for name, *arguments in (("has_table_privilege", "nix", "select"), ("has_schema_privilege", "nix", "usage"),
