@@ -7,6 +7,7 @@ _FIELDS = {tag: frozenset(names.split()) for tag, names in {
     "StoredExpression": "with_calls",
     "Database": "grants default_grants extensions comment",
     "Schema": "grants comment",
+    "Column": "collation",
     "IndexColumn": "operator_class",
     "Index": "method partition is_primary comment",
     "Check": "is_valid partition comment",

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
+from phantomdb.core.catalog import codec, newer
 from phantomdb.core.query.errors import FeatureNotSupported
 
 OLD = "CREATE TABLE t (id serial PRIMARY KEY, name text UNIQUE CHECK (name <> '')); CREATE VIEW v AS TABLE t"
@@ -32,3 +33,11 @@ def test_it_raises_the_format_of_the_folder_and_its_copies(tmp_path: Path, text:
         db.checkpoint(tmp_path / "copy")
     phantomdb.open(tmp_path / "db", replicated=True).close()
     assert format_of(tmp_path / "db") == format_of(tmp_path / "copy") == "3"
+
+
+def test_every_class_and_field_is_released_or_known_to_be_newer() -> None:
+    lines = (Path(__file__).parents[1] / "samples" / "catalog-799e944.txt").read_text().splitlines()
+    released = {tag: set(names) for tag, *names in map(str.split, lines)}
+    assert set(codec._tags().values()) - released.keys() == newer._CLASSES
+    assert {tag: added for tag, names in released.items()
+            if (added := codec._shape(tag).checks.keys() - names)} == newer._FIELDS
