@@ -48,8 +48,9 @@ class RowTest:
         if not self.needs_rows:
             return self._checks.failed(self.guarded.parameters(session, ()), None, *self._what, row)
         assert rows is not None
-        with session.context(rows):
-            return self._checks.failed(self.guarded.parameters(session, ()), partial(session.query_unguarded, rows),
+        running: Any = session                               # a Session, whose module imports this one
+        with running.context(rows):
+            return self._checks.failed(self.guarded.parameters(session, ()), partial(running.query_unguarded, rows),
                                        *self._what, row)
 
 

@@ -67,7 +67,7 @@ class Lifter:
             before = conjuncts(node.condition)
             after = [substitute(part, lifted) if compares_only(
                 part, lambda operand: is_safe_operand(operand) or is_fixed(operand)) else part for part in before]
-            return node if after == before else replace(node, condition=conjunction(after))
+            return node if after == before else replace(node, condition=conjunction(after) or plan.TRUE)
 
         return transform(tree, changed)
 

@@ -164,8 +164,9 @@ class CollectionTable(DocumentTable):
         return ("nor", *rules) if rules else None
 
     def encoded(self, row_key: bytes, row: Row) -> bytes:
-        identity, fields = row
-        fields = {} if fields is HIDDEN else fields          # type: ignore[comparison-overlap]
+        identity, stored = row
+        shown: object = stored
+        fields = {} if shown is HIDDEN else shown
         assert isinstance(fields, dict)
         return _document.encode({ID: None if identity is JSON_NULL else identity, **fields})
 

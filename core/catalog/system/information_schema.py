@@ -92,7 +92,8 @@ def _relations(context: VirtualContext) -> Iterator[tuple[str, Table | View]]:
     rights = current_rights(context.catalog)
     return ((schema.name, item) for schema, item in context.directory.members
             if (isinstance(item, View) or (isinstance(item, Table) and item.materialized is None))
-            and any(rights.may_any(name, context.catalog.relation(item.id)) for name in PRIVILEGES["table"]))
+            and isinstance(stored := context.catalog.get(item.id), Table | View)         # a partition is a view
+            and any(rights.may_any(name, stored) for name in PRIVILEGES["table"]))
 
 
 @table("information_schema.tables", f"""{_TABLE}, table_type text, self_referencing_column_name name,

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.access import roles
@@ -27,7 +28,8 @@ def add(work: Work, change: Callable[[Catalog], Catalog]) -> None:
 def name_of(specification: Node) -> str:
     """The role that a RoleSpec names. CURRENT_USER is the owner, since only the admin changes definitions."""
     body = specification.get("RoleSpec", specification)
-    return {"ROLESPEC_CSTRING": body.get("rolename", ""), "ROLESPEC_PUBLIC": PUBLIC}.get(body["roletype"], OWNER)
+    names: dict[str, str] = {"ROLESPEC_CSTRING": body.get("rolename", ""), "ROLESPEC_PUBLIC": PUBLIC}
+    return names.get(body["roletype"], OWNER)
 
 
 def grantees(work: Work, specifications: list[Node]) -> list[str]:
@@ -56,7 +58,8 @@ def bind_alter_role(work: Work, node: Node) -> None:
 
 
 def _bind_options(work: Work, name: str, chosen: dict[str, Node], *, adds: bool) -> None:
-    attributes = {_ATTRIBUTES[option]: option_flag(value) for option, value in chosen.items() if option in _ATTRIBUTES}
+    attributes: dict[str, Any] = {_ATTRIBUTES[option]: option_flag(value) for option, value in chosen.items()
+                                  if option in _ATTRIBUTES}
     if attributes:
         add(work, lambda catalog: catalog.with_object(replace(roles.definition_of(catalog, name), **attributes)))
     for option, value in chosen.items():
