@@ -434,7 +434,7 @@ class Function:
     has_outputs: bool = False                            # `columns` are variables of the block: OUT, TABLE (...)
     volatility: str = "volatile"                         # as declared: an index wants "immutable"
     language: str = ""                                   # "sql" or "plpgsql"
-    modes: str = ""                                      # of all parameters in order: i(n), o(ut), b(oth), v(ariadic)
+    modes: str = ""                                      # of all parameters in order, as in pg_proc.proargmodes
     domains: tuple[int | None, ...] = ()                 # of `columns`, or else of the result
     settings: tuple[tuple[str, str], ...] = ()           # SET: (name, value) for the time of a call
     grants: tuple[Grant, ...] | None = None

@@ -304,6 +304,9 @@ def _drop(work: Work, node: Node) -> None:
 def _drop_schema(work: Work, name: str, if_exists: bool, cascade: bool) -> None:
     schema = work.names.catalog.schema(work.names.database.id, name)
     if schema is not None:
+        for view in work.names.catalog.views(schema.id) if cascade else ():
+            if view.partition is not None and work.names.catalog.table(view.partition.root).schema != schema.id:
+                partitions.drop_partition(work, view.id, cascade)
         work.add(partial(d.drop_schema, schema=schema.id, cascade=cascade))
     elif if_exists:
         work.notice(f'schema "{name}" does not exist, skipping')

@@ -31,6 +31,9 @@ from phantomdb.frontends.sql.steps import step_value
 
 _PREFIXES = {"-": "negate"}
 _MATCHES = {"AEXPR_LIKE": "like", "AEXPR_ILIKE": "ilike", "AEXPR_SIMILAR": "similar to"}
+_ESCAPED = {sign + operator: (kind, function) for sign in ("", "!") for operator, kind, function in (
+    ("~~", "AEXPR_LIKE", "like_escape"), ("~~*", "AEXPR_ILIKE", "like_escape"),
+    ("~", "AEXPR_SIMILAR", "similar_to_escape"))}
 _EXACT = (Kind.INT, Kind.DECIMAL)
 _COLLATIONS = ("C", "POSIX", "default", "ucs_basic")
 
@@ -127,6 +130,9 @@ class ExpressionBinder(BaseExpressionBinder):
             if operator == "+":
                 return self.bind(right)
             return self.builder.call(_PREFIXES.get(operator, operator), [self.bind(right)], position)
+        if left is None and operator in _ESCAPED and names_of(right.get("FuncCall", {}).get("funcname", []))[-1:] == [
+                _ESCAPED[operator][1]]:                      # as dumps write LIKE ... ESCAPE and SIMILAR TO
+            return self._match(body | {"kind": _ESCAPED[operator][0]})
         if left is None:
             if operator in COMPARISONS and parts_of(body["lexpr"]) is not None and (
                     parts_of(right) is not None or subquery_of(right) is not None):

@@ -81,6 +81,7 @@ CREATE UNIQUE INDEX counted_feels ON counted (feels);
 CREATE FUNCTION named_like(pattern text) RETURNS SETOF customer LANGUAGE sql STABLE
     AS 'SELECT * FROM public.customer WHERE name LIKE pattern';
 CREATE FUNCTION pairs(n integer) RETURNS TABLE (a integer, b text) LANGUAGE sql AS $$ SELECT n, 'x' $$;
+CREATE FUNCTION ones(OUT one integer) RETURNS SETOF integer LANGUAGE sql AS 'SELECT 1';
 
 INSERT INTO customer (name, email, felt, tags, raw)
     VALUES ('Ann', 'a@example.org', '{sad,ok}', '{"a b",c}', '{"k": [1, 2]}'), (E'B\tob\\', NULL, NULL, NULL, NULL);

@@ -6,9 +6,11 @@ import os
 import shutil
 import subprocess
 from pathlib import Path
+from xml.etree import ElementTree
 
 import asyncpg
 import pytest
+import yaml
 from both_servers import HERE, Both, Server, script
 
 DRIVER = Path("/usr/share/java/postgresql.jar")
@@ -34,13 +36,23 @@ def test_psql(both: Both, name: str) -> None:
     assert both.ours.psql(database, text).splitlines() == both.theirs.psql(database, text).splitlines()
 
 
-def test_jdbc(both: Both, shop: str) -> None:
+def java(source: Path, *arguments: str) -> list[str]:
     if not (DRIVER.exists() and shutil.which("javac")):
         (pytest.fail if os.environ.get("CI") else pytest.skip)("needs default-jdk-headless, libpostgresql-jdbc-java")
-    theirs, ours = (subprocess.run(
-        ["java", "-Xshare:auto", "-XX:TieredStopAtLevel=1", "-cp", DRIVER, HERE / "Metadata.java",
-         f"jdbc:postgresql://127.0.0.1:{server.port}/{shop}?user=phantomdb"],
-        capture_output=True, text=True, timeout=300, check=True).stdout.splitlines() for server in both)
+    return subprocess.run(["java", "-XX:TieredStopAtLevel=1", "-cp", DRIVER, source, *arguments], capture_output=True,
+                          text=True, timeout=300, check=True).stdout.splitlines()
+
+
+def test_the_example_for_jdbc(both: Both, tmp_path: Path) -> None:
+    name, page = both.database("CREATE TABLE item (id serial PRIMARY KEY)"), HERE.parents[1] / "docs" / "postgres.md"
+    text = page.read_text("utf-8").partition("```java\n")[2].partition("```")[0]
+    (tmp_path / "Keys.java").write_text(text.replace("8643/main", f"{both.ours.port}/{name}"))
+    assert java(tmp_path / "Keys.java") == ["id"]
+
+
+def test_jdbc(both: Both, shop: str) -> None:
+    theirs, ours = (java(HERE / "Metadata.java", f"jdbc:postgresql://127.0.0.1:{server.port}/{shop}?user=phantomdb")
+                    for server in both)
     assert len(theirs) > 100 and not any("FAILS" in line for line in theirs)
     # a column of a view has the base type of a domain here
     assert [line for line in ours if "sold code" not in line] == [line for line in theirs if "sold code" not in line]
@@ -90,6 +102,9 @@ SELECT proargtypes::regtype[]::text[] = '{}', prorettype::regtype, proargmodes::
 SELECT indkey::text, indkey[0], (indkey::int2[])[1], array_lower(indkey, 1), array_upper(indkey, 1), 2 = ANY (indkey)
     FROM pg_index WHERE indexrelid = 'order_pkey'::regclass
 SELECT n, indkey[n] FROM pg_index, generate_subscripts(indkey, 1) n WHERE indexrelid = 'once'::regclass
+SELECT relname, (SELECT count(*) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0),
+    (SELECT max(indexname::text) FROM pg_indexes WHERE c.relname = tablename) FROM pg_class c
+    WHERE relnamespace = 'public'::regnamespace
 SELECT typname[0], tableoid::regclass FROM pg_type WHERE typname = '_mood'
 SELECT tableoid::regclass, count(*) FROM customer GROUP BY 1
 SELECT (k).x, (k).n FROM (SELECT information_schema._pg_expandarray(ARRAY[7, 8]) AS k) s
@@ -155,3 +170,13 @@ CREATE FUNCTION patched(p pair, d jsonb) RETURNS pair LANGUAGE plpgsql
     AS 'BEGIN p := jsonb_populate_record(p, d); RETURN p; END'
 SELECT patched((1, 'a'), '{"left_part": 2}')::text
 """)
+
+
+def test_explain_as_xml_and_yaml(both: Both, shop: str) -> None:
+    with both.ours.connect(shop) as connection:
+        plan, xml, text = (
+            connection.execute(f"EXPLAIN (FORMAT {form}) SELECT * FROM log WHERE what < 'a&b' ORDER BY at")
+                           .fetchall()[0][0] for form in ("json", "xml", "yaml"))
+    assert yaml.safe_load(text) == plan
+    assert ElementTree.fromstring(xml).findtext("{*}Query/{*}Plan/{*}Plans/{*}Plan/{*}Node-Type") == (
+        plan[0]["Plan"]["Plans"][0]["Node Type"])

@@ -2,10 +2,14 @@
 from __future__ import annotations
 
 import re
+import tarfile
 from pathlib import Path
 
 import pytest
-from both_servers import Both, Server, script
+from both_servers import HERE, Both, Server, script
+from postgres_wire import served
+
+import phantomdb
 
 
 def statements(dump: str) -> list[str]:
@@ -42,6 +46,16 @@ def test_a_table_that_is_only_spread_is_dumped_with_its_rows(both: Both) -> None
                             INSERT INTO t VALUES (1, 2), (3, 4)""")
     both.theirs.psql(name, both.ours.run("pg_dump", name))
     both.compare(name, "TABLE t\nINSERT INTO t VALUES (1, 2)")
+
+
+@pytest.mark.parametrize("sample", ["format-1", "routines-799e944"])
+def test_what_a_release_has_stored_loads_into_postgresql(both: Both, tmp_path: Path, sample: str) -> None:
+    with tarfile.open(HERE.parent / "samples" / f"{sample}.tar.xz") as archive:
+        archive.extractall(tmp_path, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
+    with phantomdb.open(next(tmp_path.rglob("FORMAT")).parent) as database, served(database) as port:
+        ours, name = both.ours._replace(port=port), both.database()
+        both.theirs.psql(name, ours.run("pg_dump", "main"))
+        assert views(ours, "main") == views(both.theirs, name)
 
 
 def test_an_archive_is_restored_over_what_is_there(both: Both, tmp_path: Path) -> None:

@@ -118,6 +118,24 @@ DROP TABLE sale_north
 INSERT INTO sale VALUES ('no', 'large', 5)
 DROP TABLE name
 SELECT relname FROM pg_class WHERE relnamespace = 'public'::regnamespace""",
+    "schemas and triggers": """
+CREATE SCHEMA archive
+ALTER TABLE reading_old SET SCHEMA archive
+CREATE INDEX old_label ON archive.reading_old (label)
+DROP INDEX archive.old_label
+CREATE FUNCTION place() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    INSERT INTO seen VALUES (concat_ws(' ', TG_NAME, TG_TABLE_SCHEMA, TG_TABLE_NAME, TG_RELID::regclass)); RETURN NEW;
+    END $$
+CREATE TRIGGER note AFTER INSERT ON archive.reading_old FOR EACH ROW EXECUTE FUNCTION place()
+CREATE TRIGGER place BEFORE INSERT ON reading FOR EACH ROW EXECUTE FUNCTION place()
+INSERT INTO reading (id, day) VALUES (90, '2001-01-01'), (91, '2022-01-01')
+DROP SCHEMA archive CASCADE
+INSERT INTO reading (id, day) VALUES (92, '2001-01-01')
+DROP FUNCTION note CASCADE
+INSERT INTO reading (id, day) VALUES (93, '2022-01-01')
+ALTER TYPE size RENAME VALUE 'small' TO 'tiny'
+ALTER TYPE size ADD VALUE 'middling' AFTER 'tiny'
+INSERT INTO sale VALUES ('no', 'middling', 77)""",
     "references": """
 CREATE TABLE remark (id int, day date, FOREIGN KEY (id, day) REFERENCES reading ON DELETE CASCADE)
 INSERT INTO remark VALUES (2, '2020-01-01')

@@ -30,7 +30,7 @@ class Parameter(NamedTuple):
 
 
 def parameters(function: Function) -> list[Parameter]:
-    """All, in their order. The outputs of a function that returns a set are shown as TABLE if they come last."""
+    """All, in their order."""
     inputs = [Parameter(item.name, "i", lookup.declared_oid(item.type, item.domain), item.default)
               for item in function.parameters]
     domains = function.domains or (None,) * len(function.columns)
@@ -41,9 +41,7 @@ def parameters(function: Function) -> list[Parameter]:
         passed, returned = {item.name for item in inputs}, {item.name for item in outputs if function.has_outputs}
         modes = "".join("b" if item.name in returned else "i" for item in inputs)
         outputs.sort(key=lambda item: item.name not in passed)
-        modes += "o" * (len(outputs) - modes.count("b"))
-    if function.is_set and "b" not in modes and "o" not in modes.rstrip("o"):
-        modes = modes.replace("o", "t")
+        modes += ("t" if function.is_set and "b" not in modes else "o") * (len(outputs) - modes.count("b"))
     found = []
     for mode in modes:
         output = outputs.pop(0) if mode in "obt" else None

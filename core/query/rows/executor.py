@@ -255,6 +255,9 @@ class _Preparer:
         if isinstance(node.input, plan.Scan):
             from phantomdb.core.query.rows import scans
             below = scans.scan(self, node.input, conditions, wanted)
+        elif isinstance(node.input, plan.VirtualTable) and self.is_repeated:
+            from phantomdb.core.query.rows import functions
+            below = self.filtered(functions.virtual_table(self, node.input, conditions), conditions)
         else:
             below = self.filtered(self.node(node.input, wanted), conditions)
         for condition in joins:

@@ -11,6 +11,7 @@ from phantomdb.core.query.errors import QueryError
 from phantomdb.core.query.functions.registry import FunctionKind, Volatility, resolve
 from phantomdb.core.query.planning.facts import facts
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, NotForRows, PhysicalNode, Preparer
+from phantomdb.core.values import TEXT, Kind
 
 UNKNOWN_ROWS = 10.0                      # assumed for a function
 CATALOG_ROWS = 100.0                     # ... and for a table of the catalog
@@ -59,8 +60,21 @@ def table_function(preparer: Preparer, node: plan.TableFunction) -> PhysicalNode
                         ROW_COST * (1.0 + count) + sum(subplan.cost for subplan in subplans), subplans)
 
 
-def virtual_table(preparer: Preparer, node: plan.VirtualTable) -> PhysicalNode:
-    """A table of pg_catalog or information_schema."""
+def _lookup(columns: Sequence[plan.Column], conditions: Sequence[plan.Expression]) -> tuple[int, plan.Column] | None:
+    """(position of a column, the column of an outer query that a condition requires it to equal)"""
+    for condition in conditions:
+        if isinstance(condition, plan.Call) and condition.name == "=":
+            for own, outer in (condition.arguments, condition.arguments[::-1]):
+                if own in columns and isinstance(outer, plan.Column) and outer not in columns and (
+                        own.type.kind is Kind.INT or own.type == TEXT):
+                    return columns.index(own), outer
+    return None
+
+
+def virtual_table(preparer: Preparer, node: plan.VirtualTable, conditions: Sequence[plan.Expression] = ()
+                  ) -> PhysicalNode:
+    """A table of pg_catalog or information_schema. It may leave out rows for which one of `conditions` is not true:
+    clients ask for the columns or the comment of each table in a subquery."""
     from phantomdb.core.catalog import system
     schema, _, name = node.name.rpartition(".")
     table, columns = system.find(schema, name), tuple([item.column for item in node.columns])
@@ -77,7 +91,18 @@ def virtual_table(preparer: Preparer, node: plan.VirtualTable) -> PhysicalNode:
                     [item.stored for item in node.columns]))
             return evaluation.kept[key]
 
-        return FunctionRows(call, assembly.block(columns))
+        if (lookup := _lookup(columns, conditions)) is None:
+            return FunctionRows(call, assembly.block(columns))
+        position, (outer,), by_value = lookup[0], assembly.expressions(lookup[1:]), object()
+
+        def look_up(frame: Sequence[Any]) -> Any:
+            if by_value not in evaluation.kept:
+                groups = evaluation.kept[by_value] = {}
+                for row in call(frame):
+                    groups.setdefault(row[position], []).append(row)
+            return evaluation.kept[by_value].get(outer(frame), ())
+
+        return FunctionRows(look_up, assembly.block(columns))
 
     return PhysicalNode(f"Catalog Scan on {node.name}", make, columns, CATALOG_ROWS, ROW_COST * CATALOG_ROWS)
 

@@ -2,17 +2,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from functools import lru_cache
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
-from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.catalog.partitions import bounds, tree
-from phantomdb.core.catalog.system.oids import oid
+from phantomdb.core.catalog.system.oids import id_of, oid
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import CheckViolation, FeatureNotSupported
 from phantomdb.core.query.planning.facts import facts
 from phantomdb.core.query.planning.rewrite import transform
-from phantomdb.core.query.rows.evaluate import compile_expression
+from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
 from phantomdb.core.query.transfer.load import Batch
 from phantomdb.core.values import OID, Type
 
@@ -26,6 +27,18 @@ def table_oid(catalog: Catalog, number: int, columns: Sequence[plan.Expression])
     by_id = dict(zip([column.id for column in tree.root_of(catalog, number).columns], columns, strict=True))
     return transform(plan.Case(OID, branches, plan.Literal(OID, None)),
                      lambda part: by_id[part.id] if isinstance(part, plan.Column) else part)
+
+
+@lru_cache(maxsize=16)
+def _oid_of_rows(catalog: Catalog, table: int) -> Evaluator:
+    columns = [plan.Column(column.type, column.id) for column in catalog.table(table).columns]
+    return compile_expression(table_oid(catalog, table, columns),
+                              {column.id: position for position, column in enumerate(columns)}, EvaluationContext())
+
+
+def partition_holding(catalog: Catalog, root: Table, row: Sequence[object]) -> Relation:
+    """The root if the row has no partition."""
+    return catalog.relation(id_of(_oid_of_rows(catalog, root.id)(row) or 0) or root.id)
 
 
 def checked(catalog: Catalog, view: View, root: Table, types: Mapping[str, Type], batches: Iterator[Batch]

@@ -6,6 +6,7 @@ partition that it names is a table; its steps are then applied to the partition.
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 
 from phantomdb.core._ext.dataclass import replace
@@ -15,9 +16,9 @@ from phantomdb.core.catalog.objects import ROW_ID, Partitioning, StoredExpressio
 from phantomdb.core.catalog.partitions import definition as partitions
 from phantomdb.core.catalog.partitions import tree
 from phantomdb.core.catalog.system import objects
-from phantomdb.core.catalog.work import Change
+from phantomdb.core.catalog.work import Change, TransferRows
 from phantomdb.core.query.errors import (
-    FeatureNotSupported, InvalidObjectDefinition, UndefinedTable, WrongObjectType,
+    DependentObjects, FeatureNotSupported, InvalidObjectDefinition, UndefinedTable, WrongObjectType,
 )
 from phantomdb.frontends.sql.definitions_expressions import plan_column
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, column_of
@@ -151,6 +152,10 @@ def _named_partition(names: Names, kind: str, node: Node) -> int | None:
         return None
     if what == "OBJECT_INDEX":
         _, index = names.catalog.find_index(names.path(path[-2]), path[-1]) or (None, None)
+        if index is None and any(isinstance(item, Table) and item.partitioning
+                                 for item in names.catalog.objects.values()):
+            with suppress(UndefinedTable):                   # it is stored in the root's schema, and shown in its own
+                index = _index(names, QualifiedName(*path[-2:])).index
         return index and index.partition
     relation = names.catalog.find(names.path(path[-2]), path[-1])
     return relation.id if relation and tree.partition_of(names.catalog, relation.id) else None
@@ -172,6 +177,10 @@ def in_step(before: Catalog, change: Change) -> Change:
     """After any step: a partitioned table that it has altered passes that on to its partitions."""
     for number in list(change.catalog.objects.differences(before.objects)):
         old, new = before.get(number), change.catalog.get(number)
+        if new is None and (partition := tree.partition_of(before, number)) and change.catalog.get(partition.root) and (
+                not any(isinstance(item, TransferRows) for item in change.work)):
+            raise DependentObjects(f'this would drop the partition "{before.relation(number).name}" without its rows; '
+                                   "drop the partition, or the column that is concerned, first")
         if isinstance(old, Table) and isinstance(new, Table) and new.partitioning is not None and (
                 partitions.declarations_of(old) != partitions.declarations_of(new)):
             partitions.require_same_types(old, new)

@@ -109,7 +109,7 @@ def _with_parameters(work: Work, function: Function, node: Node) -> Function:
                 raise InvalidFunctionDefinition("input parameters after one with a default value must also have "
                                                 "defaults")
             passed.append(FunctionParameter(name, type_, default, domain))
-        modes += mode
+        modes += "t" if body["mode"] == "FUNC_PARAM_TABLE" else mode
     return replace(function, parameters=tuple(passed), modes=modes, has_outputs=bool(outputs),
                    columns=tuple([(name, type_) for name, type_, _ in outputs]),
                    domains=tuple([domain for _, _, domain in outputs]))

@@ -9,14 +9,15 @@ from contextlib import nullcontext
 from typing import Any, NamedTuple
 
 from phantomdb.core.bounded import Bounded
-from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.objects import Function, Table, Trigger
+from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.query.errors import (
     DatatypeMismatch, InvalidFunctionDefinition, NoReturn, QueryError, StatementTooComplex, UndefinedFunction,
 )
 from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.result import Result
-from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, VOID, Type, array, composed
+from phantomdb.core.values import BOOL, INT, OID, TEXT, VOID, Type, array, composed
 from phantomdb.frontends.sql import clauses as c
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.expressions import ExpressionBinder
@@ -35,7 +36,7 @@ from phantomdb.frontends.sql.scope import Scope
 from phantomdb.frontends.sql.settings import overridden
 
 CACHED_PROGRAMS = 1000
-_OF_TRIGGERS = {"tg_op": TEXT, "tg_name": TEXT, "tg_when": TEXT, "tg_level": TEXT, "tg_relid": BIGINT,
+_OF_TRIGGERS = {"tg_op": TEXT, "tg_name": TEXT, "tg_when": TEXT, "tg_level": TEXT, "tg_relid": OID,
                 "tg_table_name": TEXT, "tg_relname": TEXT, "tg_table_schema": TEXT, "tg_nargs": INT,
                 "tg_argv": array(TEXT)}
 _NOTHING = Signature((), (), VOID, None)
@@ -238,14 +239,15 @@ class _Fired(NamedTuple):
     types: list[Type | None]
 
 
-class Triggers(Bounded[tuple[int, str], _Fired]):
-    """By table and name."""
+class Triggers(Bounded[tuple[int, str, int | None], _Fired]):
+    """By table, name, and the partition that declares it."""
 
     def __init__(self) -> None:
         super().__init__(CACHED_PROGRAMS)
 
 
-def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger) -> _Fired:
+def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger, shown: Relation) -> _Fired:
+    """`shown`: the table, or the partition of the row."""
     function = catalog.get(trigger.function)
     if not isinstance(function, Function):
         raise UndefinedFunction(f"the function of trigger {trigger.name} does not exist")
@@ -253,7 +255,7 @@ def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger)
     row, declared = signature.result, [None] * (program.width - 3 - len(_OF_TRIGGERS))
     return _Fired(catalog.version, function, program, row, [
         trigger.name, "AFTER" if trigger.is_after else "BEFORE", "STATEMENT" if trigger.for_statement else "ROW",
-        table.id, table.name, table.name, catalog.objects[table.schema].name, len(trigger.arguments),
+        oid(shown.id), shown.name, shown.name, catalog.objects[shown.schema].name, len(trigger.arguments),
         list(trigger.arguments) or None, *declared], [BOOL, row, row, *_OF_TRIGGERS.values(), *declared])
 
 
@@ -263,10 +265,14 @@ def fire(sql: BaseSqlSession, table: Table, trigger: Trigger, operation: str, ne
     session. NoReturn, and errors of the statements in it."""
     engine, rows = sql.session.engine, sql.session.rows if attempt is None else attempt
     assert rows is not None
-    triggers, key = engine.shared(Triggers), (table.id, trigger.name)
+    shown: Relation = table
+    if table.partitioning is not None and not trigger.for_statement:
+        from phantomdb.frontends.sql.partitions.rows import partition_holding
+        shown = partition_holding(rows.catalog, table, old or new or ())
+    triggers, key = engine.shared(Triggers), (shown.id, trigger.name, trigger.partition)
     fired = triggers.get(key)
     if fired is None or fired.version != rows.catalog.version:
-        fired = triggers.put(key, _fired(engine.shared(Programs), rows.catalog, table, trigger))
+        fired = triggers.put(key, _fired(engine.shared(Programs), rows.catalog, table, trigger, shown))
     _, function, program, row, values, types = fired
     frame = Frame(sql, [False, new, old, operation, *values], types.copy(), row, attempt)
     if attempt is None or function.settings or function.is_definer:

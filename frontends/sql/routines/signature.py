@@ -62,7 +62,7 @@ def signature_of(function: Function, catalog: Catalog) -> Signature:
         result = record([item.name for item in outputs], [item.type for item in outputs])
     else:
         result = VOID if function.is_procedure else current_type(function.result, catalog)
-    parameters = _in_order(function.modes, passed, outputs) if function.language else \
+    parameters = _in_order(function.modes.replace("t", "o"), passed, outputs) if function.language else \
         _by_names(passed, outputs if function.has_outputs else [])
     return Signature(tuple(parameters), tuple([item.type for item in passed]), result, None if outputs else domains[0])
 
