@@ -16,7 +16,7 @@ from contextlib import suppress
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import parts
-from phantomdb.core.catalog.objects import CatalogObject, Domain, Function, Table, View
+from phantomdb.core.catalog.objects import CatalogObject, Domain, Function, StoredExpression, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.expressions import string_text
@@ -225,21 +225,41 @@ def _place_of_name(statement: Statement, target: Node) -> tuple[int, int]:
 # -------------------------------------------------------------------- when a name changes
 
 def with_new_names(before: Catalog, after: Catalog) -> Catalog:
-    """After RENAME or SET SCHEMA: the texts of views name the objects as they are called now."""
+    """After RENAME or SET SCHEMA: the texts of views and policies name the objects as they are called now."""
     def whole_name(catalog: Catalog, item: _Named) -> str:
         now = catalog.get(item.id)
         return lookup.with_schema(catalog, now.schema, now.name) if isinstance(now, _Named) else ""
 
+    def renamed(owner: Table | View, written: str) -> str:
+        if not any(name.lower() in written.lower() for name in changed):
+            return written
+        text = _Text(before, owner, written)
+        edits = [(*span, whole_name(after, item)) for span, item in text.others() if item.name in changed]
+        relations = list(text.relations())
+        edits += [edit for node, span, item in relations if item.name in changed for edit in _relation_edits(
+            text, node, span, whole_name(after, item), after.objects[item.id].name != item.name)]
+        old = before.objects[owner.id].name
+        if isinstance(owner, Table) and all(node["relname"] != old or "alias" in node for node, _, _ in relations):
+            edits += [(*text.span(node["location"], len(node["fields"]) - 1), quote_ident(owner.name))
+                      for node in _nodes(text.statement.node, "ColumnRef") if names_of(node["fields"])[-2:-1] == [old]]
+        return text.statement.with_replaced(set(edits))
+
+    def condition(owner: Table, stored: StoredExpression | None) -> StoredExpression | None:
+        return stored and replace(stored, text=renamed(owner, f"SELECT {stored.text}").removeprefix("SELECT "))
+
     changed = {item.name for item in before.objects.values()
                if isinstance(item, _Named) and whole_name(before, item) != whole_name(after, item)}
-    for stored in list(after.objects.values()) if changed else ():
-        view = stored.materialized if isinstance(stored, Table) else stored
-        if not isinstance(view, View) or not any(name.lower() in view.text.lower() for name in changed):
-            continue
-        text = _Text(before, view, view.text)
-        edits = [(*span, whole_name(after, item)) for span, item in text.others() if item.name in changed]
-        edits += [edit for node, span, item in text.relations() if item.name in changed for edit in _relation_edits(
-            text, node, span, whole_name(after, item), after.objects[item.id].name != item.name)]
-        view = replace(view, text=text.statement.with_replaced(set(edits)))
-        after = after.with_object(replace(stored, materialized=view) if isinstance(stored, Table) else view)
+    for item in list(after.objects.values()) if changed else ():
+        new = item
+        if isinstance(item, View) and item.partition is None:
+            new = replace(item, text=renamed(item, item.text))
+        elif isinstance(item, Table) and item.materialized is not None:
+            new = replace(item, materialized=replace(item.materialized,
+                                                     text=renamed(item.materialized, item.materialized.text)))
+        elif isinstance(item, Table) and item.policies:
+            new = replace(item, policies=tuple([replace(policy, using=condition(item, policy.using),
+                                                        check=condition(item, policy.check))
+                                                for policy in item.policies]))
+        if new is not item and new != item:
+            after = after.with_object(new)
     return after

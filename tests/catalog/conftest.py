@@ -33,8 +33,9 @@ def both(programs: Path) -> Iterator[Both]:
     theirs = PostgresServer(programs, has_port=True)
     try:
         with theirs.connect() as connection:
-            connection.execute("CREATE ROLE phantomdb SUPERUSER LOGIN")
+            connection.execute("CREATE ROLE phantomdb SUPERUSER LOGIN; CREATE ROLE member")
         with phantomdb.open(":memory:") as database, served(database) as port:
+            database.sql("CREATE ROLE member")
             yield Both(Server(programs, theirs.port), Server(programs, port))
     finally:
         theirs.stop()

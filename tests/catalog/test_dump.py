@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import re
 import tarfile
+from difflib import unified_diff
 from pathlib import Path
 
 import pytest
@@ -28,16 +29,24 @@ def views(server: Server, database: str) -> object:
         return server.answers(database, [f"SELECT to_jsonb(v) FROM {name} v" for name, in names])
 
 
-@pytest.mark.parametrize("name", ["shop", "partitions", "changed"])
+def loaded(both: Both, dump: str) -> tuple[list[str], object]:
+    """What PostgreSQL makes of a dump."""
+    name = both.database()
+    both.theirs.psql(name, dump)
+    return statements(both.theirs.run("pg_dump", name)), views(both.theirs, name)
+
+
+@pytest.mark.parametrize("name", ["shop", "partitions", "changed", "rights"])
 def test_dumps_load_into_the_other_server(both: Both, name: str) -> None:
     first, second = both.database(script(name)), both.database()
     theirs = both.theirs.run("pg_dump", first)
-    both.theirs.psql(second, both.ours.run("pg_dump", first))
-    assert statements(both.theirs.run("pg_dump", second)) == statements(theirs)
     both.ours.psql(second, theirs)
-    assert statements(both.ours.run("pg_dump", second)) == statements(theirs)
-    assert views(both.ours, first) == views(both.ours, second) == views(both.theirs, second) == views(both.theirs,
-                                                                                                      first)
+    wanted = loaded(both, theirs)
+    for database in (first, second):
+        lines, rows = loaded(both, both.ours.run("pg_dump", database))
+        assert lines == wanted[0], "\n".join(unified_diff(wanted[0], lines, n=0))
+        assert rows == wanted[1]
+    assert views(both.ours, first) == views(both.ours, second) == wanted[1]
 
 
 def test_a_table_that_is_only_spread_is_dumped_with_its_rows(both: Both) -> None:
@@ -55,6 +64,8 @@ def test_what_a_release_has_stored_loads_into_postgresql(both: Both, tmp_path: P
     with phantomdb.open(next(tmp_path.rglob("FORMAT")).parent) as database, served(database) as port:
         ours, name = both.ours._replace(port=port), both.database()
         both.theirs.psql(name, ours.run("pg_dump", "main"))
+        for view, in database.sql("SELECT matviewname FROM pg_matviews").fetchall():     # as loading has done
+            database.sql(f"REFRESH MATERIALIZED VIEW {view}")
         assert views(ours, "main") == views(both.theirs, name)
 
 

@@ -182,8 +182,7 @@ def test_pg_views_of_definitions(sql: Sql) -> None:
     assert rows(sql, "pg_indexes", indexname="Odd Name")[0]["indexdef"] == (
         'CREATE UNIQUE INDEX "Odd Name" ON public.item USING btree (lower(name) DESC, ((price + (1)::numeric)), '
         "owner NULLS FIRST) WHERE (price > (5)::numeric)")
-    assert rows(sql, "pg_indexes", indexname="note_author_name_idx")[0]["indexdef"].endswith(
-        "btree (author.name) WITH (multi_key)")
+    assert rows(sql, "pg_indexes", indexname="note_author_name_idx")[0]["indexdef"].endswith("btree (author.name)")
     assert {row["tablename"] for row in rows(sql, "pg_tables")} == {"customer", "item", "note"}
     assert rows(sql, "pg_stat_user_tables", relname="item")[0]["relid"] == oid(sql.table("item").id)
     assert {row["objsubid"]: row["description"]

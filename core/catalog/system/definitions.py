@@ -53,7 +53,10 @@ def index_definition(catalog: Catalog, table: Table, index: Index, *, is_pretty:
         text += f" INCLUDE ({_names(table, index.included)})"
     if index.is_unique and not index.nulls_distinct:
         text += " NULLS NOT DISTINCT"
-    if parameters := index_parameters(index):
+    parameters = index_parameters(index)
+    if table.is_flexible and not index.is_unique and all(part.expression is None for part in index.columns):
+        parameters.pop("multi_key", None)                    # it goes without saying, and PostgreSQL would refuse it
+    if parameters:
         shown = [f"{name} = {value}".removesuffix(" = true") for name, value in parameters.items()]
         text += f" WITH ({', '.join(shown)})"
     if (predicate := predicate_of(index)) is not None:

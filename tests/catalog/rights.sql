@@ -1,0 +1,24 @@
+-- Grants and policies; the role `member` exists.
+CREATE SCHEMA team;
+CREATE TABLE team.seat (id serial PRIMARY KEY, holder name);
+CREATE TABLE note (id integer PRIMARY KEY, owner text, body varchar(20), seat integer);
+CREATE FUNCTION is_open(body text) RETURNS boolean LANGUAGE sql STABLE SECURITY DEFINER AS $$ SELECT body = '' $$;
+CREATE VIEW own WITH (security_invoker = true) AS SELECT id FROM note;
+GRANT USAGE ON SCHEMA team TO member;
+GRANT SELECT, DELETE, UPDATE (body) ON note TO member;
+GRANT SELECT ON own, team.seat TO PUBLIC;
+GRANT USAGE ON SEQUENCE team.seat_id_seq TO member;
+REVOKE EXECUTE ON FUNCTION is_open FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION is_open TO member;
+ALTER DEFAULT PRIVILEGES IN SCHEMA team GRANT SELECT ON TABLES TO member;
+ALTER TABLE note ENABLE ROW LEVEL SECURITY;
+CREATE POLICY mine ON note TO member USING (owner = current_user OR is_open(body)) WITH CHECK (id > 0);
+CREATE POLICY seated ON note AS RESTRICTIVE FOR SELECT USING (seat IN (SELECT id FROM team.seat WHERE holder = owner));
+CREATE TABLE entry (year integer, owner text) PARTITION BY LIST (year);
+CREATE TABLE entry_1 PARTITION OF entry FOR VALUES IN (1);
+GRANT SELECT ON entry, entry_1 TO member;
+ALTER TABLE entry ENABLE ROW LEVEL SECURITY;
+CREATE POLICY mine ON entry USING (owner = current_user);
+ALTER FUNCTION is_open RENAME TO is_empty;
+ALTER TABLE team.seat RENAME TO chair;
+INSERT INTO note VALUES (1, 'member', 'x', 1);
