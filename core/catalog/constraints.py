@@ -154,7 +154,7 @@ def with_primary_key(catalog: Catalog, table: Table, definition: KeyDefinition) 
 
 def _add_unique(catalog: Catalog, table: Table, definition: KeyDefinition) -> Change:
     columns = columns_named(table, definition.columns, "unique constraint")
-    name = definition.name or names.for_relation(catalog, table, definition.columns, "key")
+    name = definition.name or names.for_relation(catalog, table, definition.columns + definition.included, "key")
     index = Index(catalog.new_id(), name, tuple(IndexColumn(column.id) for column in columns), is_unique=True,
                   is_constraint=True, is_deferrable=definition.is_deferrable, is_deferred=definition.is_deferred,
                   nulls_distinct=definition.nulls_distinct, state=IndexState.WRITE_ONLY, included=tuple([

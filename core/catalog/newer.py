@@ -1,6 +1,11 @@
 """What only format 3 of a folder may have in its catalog, since release 799e944 takes it for corruption."""
 from __future__ import annotations
 
+from typing import TypeVar, cast
+
+from phantomdb.core._ext.dataclass import fields, is_dataclass, replace
+
+T = TypeVar("T")
 _CLASSES = frozenset({"RoleDefinition", "Grant", "DefaultGrant", "Policy", "Partitioning", "Bound", "Partition",
                       "Composite", "plan.ViewScan", "plan.PolicyCheck"})
 _FIELDS = {tag: frozenset(names.split()) for tag, names in {
@@ -27,6 +32,21 @@ _FIELDS = {tag: frozenset(names.split()) for tag, names in {
     "plan.Update": "policies view",
     "plan.Delete": "view",
     "plan.Merge": "policies"}.items()}
+
+# Those that only tell clients what was declared. Statements of that release set them, so these must not be refused.
+_DESCRIBING = {"alias", "collation", "method", "operator_class", "declared_bits", "extensions", "is_valid", "comment",
+               "column_comments"}
+
+
+def without_descriptions(value: T) -> T:
+    """An object without the newer fields that have no effect, for a cluster whose upgrade is not finalized."""
+    if type(value) is tuple:
+        return cast("T", tuple(map(without_descriptions, value)))
+    if not is_dataclass(value) or isinstance(value, type):
+        return value
+    left_out = _DESCRIBING & _FIELDS.get(type(value).__name__, frozenset())
+    return cast("T", replace(value, **{field.name: field.default if field.name in left_out else without_descriptions(
+        getattr(value, field.name)) for field in fields(value)}))
 
 
 def newer_part(encoded: bytes) -> str | None:

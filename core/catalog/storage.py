@@ -37,7 +37,7 @@ from phantomdb.core.catalog.keys import (
     statistics_key,
     upkeep_key,
 )
-from phantomdb.core.catalog.newer import newer_part
+from phantomdb.core.catalog.newer import newer_part, without_descriptions
 from phantomdb.core.catalog.objects import CatalogObject, ForeignKey, Sequence, Table, TableStatistics
 from phantomdb.core.errors import CorruptionError, SnapshotTooOld
 from phantomdb.core.query.errors import FeatureNotSupported, QueryError
@@ -85,7 +85,8 @@ def load(reader: Reader, new_id: Callable[[], int]) -> Catalog:
         raise CorruptionError(f"the catalog contradicts itself: {error}") from error
 
 
-def save(keys: TransactionKeySpace, before: Catalog, catalog: Catalog) -> None:
+def save(keys: TransactionKeySpace, before: Catalog, catalog: Catalog,
+         encode: Callable[[CatalogObject], bytes] = encode) -> None:
     """Writes the differences between `before` and `catalog`, which was derived from it. CorruptionError: `before` is
     not what is stored."""
     if load_version(keys) != before.version:                     # this also counts the row as read: see the head
@@ -212,20 +213,21 @@ class CatalogCache:
         commit. If this raises, the transaction must be rolled back, at least to an earlier savepoint."""
         keys = TransactionKeySpace(transaction.core, CATALOG_PREFIX)
         before = self.at(transaction)
-        self._require_format(before, catalog)
-        save(keys, before, catalog)
+        encoded = encode if self._store.is_finalized() else lambda item: encode(without_descriptions(item))
+        self._require_format(before, catalog, encoded)
+        save(keys, before, catalog, encoded)
         with self._mutex:
             self._changing[transaction] = keys
         self._recent.put(catalog.version, catalog)
 
-    def _require_format(self, before: Catalog, catalog: Catalog) -> None:
+    def _require_format(self, before: Catalog, catalog: Catalog, encoded: Callable[[CatalogObject], bytes]) -> None:
         """Raises the folder's format if the change needs that. FeatureNotSupported: some node may not read it."""
         store = self._store
         is_finalized = store.is_finalized()
         if is_finalized and store.format == FORMAT_VERSION:
             return
         for item in filter(None, map(catalog.objects.get, catalog.objects.differences(before.objects))):
-            if (part := newer_part(encode(item))) is None:
+            if (part := newer_part(encoded(item))) is None:
                 continue
             if not is_finalized:
                 raise FeatureNotSupported(f'the older version cannot read the definition of "{item.name}" ({part}): '

@@ -13,7 +13,7 @@ GRANT EXECUTE ON FUNCTION is_open TO member;
 ALTER DEFAULT PRIVILEGES IN SCHEMA team GRANT SELECT ON TABLES TO member;
 ALTER TABLE note ENABLE ROW LEVEL SECURITY;
 CREATE POLICY mine ON note TO member USING (owner = current_user OR is_open(body)) WITH CHECK (id > 0);
-CREATE POLICY seated ON note AS RESTRICTIVE FOR SELECT USING (seat IN (SELECT id FROM team.seat WHERE holder = owner));
+CREATE POLICY seated ON note AS RESTRICTIVE FOR SELECT USING (seat IN (SELECT id FROM team.seat s WHERE holder = owner));
 CREATE TABLE entry (year integer, owner text) PARTITION BY LIST (year);
 CREATE TABLE entry_1 PARTITION OF entry FOR VALUES IN (1);
 GRANT SELECT ON entry, entry_1 TO member;

@@ -16,7 +16,7 @@ import phantomdb
 def statements(dump: str) -> list[str]:
     """Without comments and the queries of views, which each server spells in its own way; rows in any order. The
     schema public has another owner here."""
-    text = re.sub(r"(?ms)^(CREATE (?:MATERIALIZED )?VIEW \S+) .*?;$", r"\1", dump)
+    text = re.sub(r"(?ms)^(CREATE (?:MATERIALIZED |OR REPLACE )?VIEW \S+) .*?;$", r"\1", dump)
     text = re.sub(r"(?ms)(?<=FROM stdin;\n).*?^(?=\\\.)", lambda rows: "".join(sorted(rows[0].splitlines(True))), text)
     return [line for line in text.splitlines() if line and not line.startswith(("--", "\\restrict", "\\unrestrict",
                                                                                     "ALTER SCHEMA public OWNER"))]

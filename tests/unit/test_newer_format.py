@@ -41,3 +41,15 @@ def test_every_class_and_field_is_released_or_known_to_be_newer() -> None:
     assert set(codec._tags().values()) - released.keys() == newer._CLASSES
     assert {tag: added for tag, names in released.items()
             if (added := codec._shape(tag).checks.keys() - names)} == newer._FIELDS
+
+
+def test_what_only_describes_is_left_out_until_the_upgrade_is_finalized(tmp_path: Path) -> None:
+    with phantomdb.open(tmp_path, durability="none") as db:
+        db.store.is_finalized = lambda: False
+        db.sql("""CREATE EXTENSION pgcrypto; CREATE TABLE d (a varchar COLLATE "C", b json, c oid[] DEFAULT '{}');
+                  CREATE INDEX i ON d USING hash (a text_ops); COMMENT ON INDEX i IS 'x'; COMMENT ON TABLE d IS 'kept';
+                  ALTER TABLE d ADD CHECK (a <> '') NOT VALID; CREATE VIEW v AS SELECT b, a::name FROM d""")
+    assert format_of(tmp_path) == "1"
+    with phantomdb.open(tmp_path, durability="none") as db:
+        assert db.sql("SELECT pg_typeof(min(a)), obj_description('d'::regclass) FROM v").fetchone() == (
+            "character varying", "kept")

@@ -74,6 +74,11 @@ def _is_implicit(expression: plan.Expression) -> bool:
     return isinstance(expression, plan.Cast) and not expression.is_explicit
 
 
+def _as_varchar(expression: plan.Expression) -> plan.Expression:
+    """A constant beside a varchar is one, too."""
+    return plan.Literal(_VARCHAR, expression.value) if isinstance(expression, plan.Literal) else expression
+
+
 def _without_widening(expression: plan.Expression) -> plan.Expression:
     """PostgreSQL has operators for any two sizes of integers or floats, and for any two kinds of moments."""
     if isinstance(expression, plan.Call) and expression.name in _RANKS:
@@ -216,7 +221,7 @@ class _Writer:
         if len(items) == 1:
             return self.operation(operator, arguments)
         if type_oid(value.type) == _VARCHAR_OID:
-            items = [plan.Literal(_VARCHAR, item.value) if isinstance(item, plan.Literal) else item for item in items]
+            items = list(map(_as_varchar, items))
         elif value.type.kind is Kind.INT and value.type.bits == 64:
             items = list(arguments[1:])
         return self.quantified(operator, word, self.argument(value),
@@ -245,6 +250,8 @@ class _Writer:
         if name in _KEYWORDS:
             return name.upper() + f"({self.listed(arguments)})" * bool(arguments)
         if name in _IN_CAPITALS:
+            if any(type_oid(argument.type) == _VARCHAR_OID for argument in arguments):
+                arguments = tuple(map(_as_varchar, arguments))
             return f"{name.upper()}({self.listed(arguments)})"
         if name == "extract" and isinstance(field := arguments[0], plan.Literal) and str(field.value).isalpha():
             return f"EXTRACT({field.value} FROM {self.plain(arguments[1])})"

@@ -25,8 +25,9 @@ from phantomdb.core.values import BOOL, NAME, OID, SMALLINT, TEXT, Type, array
 
 _WITH_OPTION = (" with grant option", " with admin option")
 _NAMES = {letter: name.upper() for letters in PRIVILEGES.values() for name, letter in letters.items()}
-# Of everybody, and of the owner. Unlike in PostgreSQL, a function is not everybody's.
-_DEFAULT_RIGHTS = {"r": ("", "arwdDxt"), "s": ("", "rwU"), "d": ("c", "CTc"), "f": ("", "X"), "n": ("", "UC"),
+# Of everybody, and of the owner. These are PostgreSQL's, although a function is not everybody's here: pg_dump writes
+# only what differs from them, and would leave out the REVOKE that keeps a function from everybody there.
+_DEFAULT_RIGHTS = {"r": ("", "arwdDxt"), "s": ("", "rwU"), "d": ("c", "CTc"), "f": ("X", "X"), "n": ("", "UC"),
                    "T": ("U", "U"), "l": ("U", "U")}
 
 
