@@ -41,7 +41,7 @@ _DESCRIBING = {"alias", "collation", "method", "operator_class", "declared_bits"
 def without_descriptions(value: T) -> T:
     """An object without the newer fields that have no effect, for a cluster whose upgrade is not finalized."""
     if type(value) is tuple:
-        return cast("T", tuple(map(without_descriptions, value)))
+        return cast("T", tuple(map(without_descriptions, cast("tuple[object, ...]", value))))
     if not is_dataclass(value) or isinstance(value, type):
         return value
     left_out = _DESCRIBING & _FIELDS.get(type(value).__name__, frozenset())

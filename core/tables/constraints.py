@@ -55,8 +55,8 @@ class Reference(ReferenceRule):
         self._convert = _conversion([child.table.columns[at].type for at in children],
                                     [parent.table.columns[at].type for at in parents])
 
-        self._condition = key.condition and compile_expression(key.condition.bound, child.positions,
-                                                               EvaluationContext())
+        self._condition = None if key.condition is None else compile_expression(
+            key.condition.bound, child.positions, EvaluationContext())
         if key.condition is not None:                        # the writer decodes these columns, and watches them
             children = sorted({*children, *(child.positions[number] for number in columns_of(key.condition))})
         is_on_bytes = self._convert is None and key.condition is None

@@ -92,6 +92,7 @@ def _on_part(work: Work, kind: str, path: list[str], text: str) -> None:
         return now if kind == "OBJECT_INDEX" else replace(now, checks=commented(now.checks),
                                                           foreign_keys=commented(now.foreign_keys))
 
+    parts: tuple[Index | Check | ForeignKey | Trigger, ...]
     parts = table.triggers if kind == "OBJECT_TRIGGER" else (*table.indexes, *table.checks, *table.foreign_keys)
     if any(item.name == name for item in parts):
         _change(work, table, change)

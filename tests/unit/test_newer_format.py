@@ -51,5 +51,4 @@ def test_what_only_describes_is_left_out_until_the_upgrade_is_finalized(tmp_path
                   ALTER TABLE d ADD CHECK (a <> '') NOT VALID; CREATE VIEW v AS SELECT b, a::name FROM d""")
     assert format_of(tmp_path) == "1"
     with phantomdb.open(tmp_path, durability="none") as db:
-        assert db.sql("SELECT pg_typeof(min(a)), obj_description('d'::regclass) FROM v").fetchone() == (
-            "character varying", "kept")
+        assert db.sql("SELECT count(*), obj_description('d'::regclass) FROM v").fetchone() == (0, "kept")

@@ -9,7 +9,7 @@ from phantomdb.core.catalog.definition import views_over
 from phantomdb.core.catalog.dependencies import columns_of, drop_relations, parts
 from phantomdb.core.catalog.objects import (
     OLD, ROW_ID, Action, Bound, Check, Column, ForeignKey, Index, IndexColumn, IndexState, Partition, Partitioning,
-    StoredExpression, Table, View,
+    StoredExpression, Table, Trigger, View,
 )
 from phantomdb.core.catalog.partitions import bounds, shown, tree
 from phantomdb.core.catalog.work import (
@@ -29,7 +29,7 @@ from phantomdb.core.query.planning.rewrite import transform
 def in_step(catalog: Catalog, number: int, partitions: Iterable[int] | None = None) -> Change:
     """Derives again what follows from the root with this id and from the bounds: the check that each row has a
     partition, and the views and declarations of `partitions`, or of all. InvalidDefinition, FeatureNotSupported."""
-    root, work, views = catalog.table(number), list[RowWork](), []
+    root, work, views = catalog.table(number), list[RowWork](), list[Table | View]()
     _require_key_columns(root, shown.as_table(catalog, root), root.partitioning)
     for below in tree.descendants(catalog, number) if partitions is None else partitions:
         view, condition = catalog.view(below), bounds.condition_of(catalog, below)
@@ -134,8 +134,8 @@ def _declaring(catalog: Catalog, root: Table, own: Table) -> Table:
         if column.default is not None and (default is None or default.bound != column.default.bound):
             raise FeatureNotSupported(f'column "{column.name}" of a partition has the default of the partitioned table',
                                       table=own.name, column=column.name)
-    key = [replace(index, id=catalog.new_id(), state=IndexState.WRITE_ONLY) for index in _primary_index(own)]
-    return shown.with_own(root, replace(own, indexes=(*own.indexes, *key)), plan.TRUE)
+    primary = [replace(index, id=catalog.new_id(), state=IndexState.WRITE_ONLY) for index in _primary_index(own)]
+    return shown.with_own(root, replace(own, indexes=(*own.indexes, *primary)), plan.TRUE)
 
 
 def _view(own: Table, root: Table, partition: Partition, like: View | None = None) -> View:
@@ -369,16 +369,17 @@ def require_free_column(catalog: Catalog, table: int, name: str, word: str) -> N
 
 def declarations_of(root: Table) -> object:
     """What the partitions of a table follow."""
-    own = shown.without_own(root, {item.partition for item in (*root.indexes, *root.checks, *root.foreign_keys,
-                                                               *root.triggers)})
+    declared: list[Index | Check | ForeignKey | Trigger] = [*root.indexes, *root.checks, *root.foreign_keys,
+                                                            *root.triggers]
+    own = shown.without_own(root, {item.partition for item in declared})
     return root.columns, root.primary_key, own.indexes, own.checks, own.foreign_keys
 
 
 def require_same_types(old: Table, new: Table) -> None:
     """FeatureNotSupported: a column has another type now, and an expression of a partition uses it."""
     types = {column.id: column.type for column in new.columns}
-    own = tuple([item for item in (*old.indexes, *old.checks) if item.partition not in (None, old.id)
-                 and shown.NOT_NULL not in item.name])
+    declared: list[Index | Check] = [*old.indexes, *old.checks]
+    own = tuple([item for item in declared if item.partition not in (None, old.id) and shown.NOT_NULL not in item.name])
     for column in (part for part in parts(own) if isinstance(part, plan.Column)):
         if str(types.get(column.id, column.type)) != str(column.type) and column.type.enumeration is None:
             raise FeatureNotSupported(f'cannot alter type of column "{column.name}": an index or check of a partition '

@@ -16,7 +16,7 @@ from phantomdb.core.catalog.objects import (
     CatalogObject, Check, Column, Database, Domain, ForeignKey, Index, IndexColumn, Partition, RoleDefinition, Schema,
     Sequence, Table, Trigger, View,
 )
-from phantomdb.core.catalog.partitions import shown
+from phantomdb.core.catalog.partitions import shown, tree
 from phantomdb.core.catalog.system.oids import OWNER, PRIMARY_INDEX, HashedOids, hashed_oid, id_of, oid
 
 __all__ = ["OWNER", "Constraint", "Directory", "IndexEntry", "TriggerEntry", "directory", "hashed_oid", "id_of", "oid",
@@ -99,7 +99,7 @@ class Directory:
     @cached_property
     def _from_the_top(self) -> list[Table]:
         """Each partitioned table comes before its partitions."""
-        return sorted(self.tables.values(), key=lambda table: len(shown.ancestors(self.catalog, table.id)))
+        return sorted(self.tables.values(), key=lambda table: len(tree.ancestors(self.catalog, table.id)))
 
     def _above(self, table: Table, item: Index | Check | ForeignKey | Trigger) -> int:
         """The id of the table from which a partition has inherited the item; 0: it is its own."""

@@ -6,7 +6,7 @@ from functools import lru_cache
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import index_columns_of, parts, uses_column
-from phantomdb.core.catalog.objects import Domain, ForeignKey, Function, Sequence, Table, View
+from phantomdb.core.catalog.objects import Domain, ForeignKey, Function, RoleDefinition, Sequence, Table, View
 from phantomdb.core.catalog.system import oids, routines
 from phantomdb.core.catalog.system.extensions import EXTENSIONS
 from phantomdb.core.catalog.system.lookup import declared_oid
@@ -168,6 +168,7 @@ def comments(directory: Directory) -> dict[Address, str]:
              or "standard public schema" * (schema.name == "public")
              for schema in directory.schemas}
     for _, item in directory.members:
+        assert not isinstance(item, RoleDefinition)
         own = _relation(item.id) if isinstance(item, Table | View | Sequence) else address("proc", oid(
             item.id)) if isinstance(item, Function) else address("type", oid(item.id, TYPE))
         found[own] = item.comment

@@ -57,12 +57,14 @@ def _index_definition(number: int, column: int = 0, is_pretty: bool = False) -> 
 
 def _constraint_definition(number: int, is_pretty: bool = False) -> str | None:
     constraint = lookup.directory().constraints.get(number)
-    return constraint and definitions.constraint_definition(_catalog(), constraint, is_pretty=is_pretty)
+    return None if constraint is None else definitions.constraint_definition(
+        _catalog(), constraint, is_pretty=is_pretty)
 
 
 def _trigger_definition(number: int, is_pretty: bool = False) -> str | None:
     entry = lookup.directory().triggers.get(number)
-    return entry and definitions.trigger_definition(_catalog(), entry.table, entry.trigger, is_pretty=is_pretty)
+    return None if entry is None else definitions.trigger_definition(
+        _catalog(), entry.table, entry.trigger, is_pretty=is_pretty)
 
 
 def _view_definition(view: int | str, _form: bool | int = False) -> str | None:
@@ -78,7 +80,9 @@ def _rule_definition(number: int, _is_pretty: bool = False) -> str | None:
 
 def _partition_key(number: int) -> str | None:
     table = _table(number)
-    return table and table.partitioning and definitions.partition_key(_catalog(), table, table.partitioning)
+    if table is None or table.partitioning is None:
+        return None
+    return definitions.partition_key(_catalog(), table, table.partitioning)
 
 
 def _partition_condition(number: int) -> str | None:

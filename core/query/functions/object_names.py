@@ -125,12 +125,12 @@ def _is_visible_relation(number: int) -> bool | None:
     if (item := lookup.relation(number) or catalog.composite(oids.id_of(number))) is not None:
         return lookup.is_visible(catalog, item.schema, item.name)
     entry = lookup.directory().indexes.get(number)
-    return entry and lookup.is_visible(catalog, entry.table.schema, entry.index.name)
+    return None if entry is None else lookup.is_visible(catalog, entry.table.schema, entry.index.name)
 
 
 def _is_visible_type(number: int) -> bool | None:
     item = lookup.user_type(lookup.catalog(), number)
-    return number in TYPES or (item and lookup.is_visible(lookup.catalog(), item.schema, item.name))
+    return number in TYPES or (None if item is None else lookup.is_visible(lookup.catalog(), item.schema, item.name))
 
 
 def _is_visible_function(number: int) -> bool:

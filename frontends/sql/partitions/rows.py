@@ -14,8 +14,8 @@ from phantomdb.core.query.errors import CheckViolation, FeatureNotSupported
 from phantomdb.core.query.planning.facts import facts
 from phantomdb.core.query.planning.rewrite import transform
 from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
-from phantomdb.core.query.transfer.load import Batch
-from phantomdb.core.values import OID, Type
+from phantomdb.core.query.transfer.values import Batch
+from phantomdb.core.values import OID, Type, Value
 
 
 def table_oid(catalog: Catalog, number: int, columns: Sequence[plan.Expression]) -> plan.Expression:
@@ -36,7 +36,7 @@ def _oid_of_rows(catalog: Catalog, table: int) -> Evaluator:
                               {column.id: position for position, column in enumerate(columns)}, EvaluationContext())
 
 
-def partition_holding(catalog: Catalog, root: Table, row: Sequence[object]) -> Relation:
+def partition_holding(catalog: Catalog, root: Table, row: Sequence[Value]) -> Relation:
     """The root if the row has no partition."""
     return catalog.relation(id_of(_oid_of_rows(catalog, root.id)(row) or 0) or root.id)
 

@@ -156,7 +156,7 @@ def _named_partition(names: Names, kind: str, node: Node) -> int | None:
                                  for item in names.catalog.objects.values()):
             with suppress(UndefinedTable):                   # it is stored in the root's schema, and shown in its own
                 index = _index(names, QualifiedName(*path[-2:])).index
-        return index and index.partition
+        return None if index is None else index.partition
     relation = names.catalog.find(names.path(path[-2]), path[-1])
     return relation.id if relation and tree.partition_of(names.catalog, relation.id) else None
 
