@@ -35,7 +35,7 @@ STATEMENT = {
     "core._ext.rows": "plan_runs row_collectors row_expressions row_operators row_reader statement_runs writes",
     "core._ext.text": "deep_calls sql_text",
     "core._ext.values": "document field_path key_tuple key_values objects record scalars",
-    "core.catalog": "catalog codec maps objects sequences storage",
+    "core.catalog": "catalog codec maps newer objects sequences storage",
     "core.query": """
         builder cancellation context engine errors execution fast functions live plan planning query_executor result
         rows session session_routines session_services session_state values""",

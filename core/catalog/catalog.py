@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from itertools import repeat
 from typing import Any, TypeVar
 
@@ -41,6 +42,7 @@ from phantomdb.core.query.errors import (
     DuplicateObject,
     DuplicateSchema,
     DuplicateTable,
+    InvalidParameterValue,
     UndefinedObject,
     UndefinedSchema,
     UndefinedTable,
@@ -379,3 +381,20 @@ def _raise_duplicate(item: CatalogObject | None, taken: _Name) -> None:
     if isinstance(item, Function):
         raise DuplicateFunction(f'function "{item.name}" already exists with same argument types')
     raise DuplicateTable(f'relation "{name}" already exists', table=name)
+
+
+def relation_named(catalog: Catalog, database: int, search_path: Iterable[str], text: str) -> Relation | None:
+    """The relation that a text in nextval() and similar functions names. It is looked up first as written, as stored
+    defaults have it, then by PostgreSQL's rules, where Item is "item" and "My.Item" is one name."""
+    def find(name: str, *schema: str) -> Relation | None:
+        path = (catalog.schema(database, item) for item in schema or search_path)
+        return catalog.find([entry.id for entry in path if entry is not None], name)
+
+    schema, _, plain = text.rpartition(".")
+    relation = find(plain.strip('"'), *filter(None, [schema.strip('"')]))
+    if relation is None:
+        from phantomdb.core.query.functions.quoting import parse_ident
+        with suppress(InvalidParameterValue):
+            *schemas, plain = parse_ident(text)
+            relation = find(plain, *schemas[-1:])
+    return relation

@@ -1,39 +1,20 @@
 """The services that a session provides to functions: sequences and advisory locks."""
 from __future__ import annotations
 
-from collections.abc import Iterable
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from phantomdb.core.advisory_locks import AdvisoryLocks
+from phantomdb.core.catalog.catalog import relation_named
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import (
-    InvalidParameterValue, LockNotAvailable, UndefinedObject, UndefinedTable, WrongObjectType,
+    LockNotAvailable, UndefinedObject, UndefinedTable, WrongObjectType,
 )
 from phantomdb.core.roles import Role
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog, Relation
     from phantomdb.core.query.session_state import SessionState
     from phantomdb.core.tables.rows import RowTransaction
-
-
-def relation_named(catalog: Catalog, database: int, search_path: Iterable[str], text: str) -> Relation | None:
-    """The relation that a text in nextval() and similar functions names. It is looked up first as written, as stored
-    defaults have it, then by PostgreSQL's rules, where Item is "item" and "My.Item" is one name."""
-    def find(name: str, *schema: str) -> Relation | None:
-        path = (catalog.schema(database, item) for item in schema or search_path)
-        return catalog.find([entry.id for entry in path if entry is not None], name)
-
-    schema, _, plain = text.rpartition(".")
-    relation = find(plain.strip('"'), *filter(None, [schema.strip('"')]))
-    if relation is None:
-        from phantomdb.core.query.functions.quoting import parse_ident
-        with suppress(InvalidParameterValue):
-            *schemas, plain = parse_ident(text)
-            relation = find(plain, *schemas[-1:])
-    return relation
 
 
 class SessionSequences:

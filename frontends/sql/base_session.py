@@ -5,7 +5,6 @@ dispatches to their modules.
 """
 from __future__ import annotations
 
-import time
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
@@ -33,7 +32,7 @@ from phantomdb.frontends.sql.parse import CHANGES
 from phantomdb.frontends.sql.plan_cache import BoundStatement, FastStatements, PlanCache
 from phantomdb.frontends.sql.queries import QueryBinder
 from phantomdb.frontends.sql.scope import Variables
-from phantomdb.frontends.sql.settings import SessionConfiguration
+from phantomdb.frontends.sql.settings import PreparedStatement, SessionConfiguration
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
@@ -42,13 +41,6 @@ if TYPE_CHECKING:
     from phantomdb.core.shortcuts import Reason
 
 T = TypeVar("T")
-
-
-class PreparedStatement:
-    """A statement of PREPARE, or of a protocol. `types`: as declared, maybe none."""
-
-    def __init__(self, statement: parse.Statement, types: tuple[Type, ...]) -> None:
-        self.statement, self.types, self.created_s = statement, types, time.time()
 
 
 class BaseSqlSession(ABC):

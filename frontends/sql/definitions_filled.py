@@ -6,11 +6,10 @@ from collections.abc import Callable
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog import alteration
 from phantomdb.core.catalog import definition as d
-from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.catalog import Catalog, relation_named
 from phantomdb.core.catalog.objects import Column, Sequence
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.query import plan
-from phantomdb.core.query.session_services import relation_named
 from phantomdb.core.values import Kind
 from phantomdb.frontends.sql.definitions_columns import IDENTITIES
 from phantomdb.frontends.sql.definitions_nodes import column_of

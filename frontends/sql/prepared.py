@@ -7,10 +7,11 @@ from phantomdb.core.query.builder import type_of_value
 from phantomdb.core.query.errors import DuplicateStatement, SyntaxFailure, UndefinedStatement
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.values.casts import caster
-from phantomdb.frontends.sql.base_session import BaseSqlSession, PreparedStatement
+from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.datatypes import type_of
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.parse import Node, Statement, query_of
+from phantomdb.frontends.sql.settings import PreparedStatement
 
 
 def run_prepare(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:

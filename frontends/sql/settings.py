@@ -8,6 +8,7 @@ names belong to the program. Some settings accept only their own value: clients 
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Callable, Container, Iterator, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
@@ -23,16 +24,15 @@ from phantomdb.core.query.result import Result, result_of
 from phantomdb.core.query.values.time_zones import canonical_name, name_of_offset
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S, Isolation
-from phantomdb.core.values import TEXT
+from phantomdb.core.values import TEXT, Type
 from phantomdb.core.version import __version__
-from phantomdb.frontends.sql.parse import Node, location_of, part
+from phantomdb.frontends.sql.parse import Node, Statement, location_of, part
 
 if TYPE_CHECKING:
     from random import Random
 
     from phantomdb.core.catalog.objects import CatalogObject
     from phantomdb.core.query.session import Session
-    from phantomdb.frontends.sql.base_session import PreparedStatement
 
 Check = Callable[[str], str]
 Effect = Callable[["Session", str], None]
@@ -386,6 +386,13 @@ def _show_as(session: Session, name: str, value: str) -> None:
 _SHOWN = {"timezone": "TimeZone", "datestyle": "DateStyle", "intervalstyle": "IntervalStyle"}
 
 
+class PreparedStatement:
+    """A statement of PREPARE, or of a protocol. `types`: as declared, maybe none."""
+
+    def __init__(self, statement: Statement, types: tuple[Type, ...]) -> None:
+        self.statement, self.types, self.created_s = statement, types, time.time()
+
+
 class SessionConfiguration:
     """The settings of a session, for current_setting() and set_config()."""
 
@@ -415,13 +422,12 @@ class SessionConfiguration:
 
     def listed(self, table: str) -> list[dict[str, object]]:
         from phantomdb.core.catalog.system.types import type_row
-        from phantomdb.frontends.sql.cursors import Cursor
         if table == "pg_stat_activity":
             from phantomdb.core.query.backends import activity
             return activity(self._session)
         if table == "pg_cursors":
             return [{"name": name, **cursor.listed()} for name, cursor in self._session.cursors.items()
-                    if isinstance(cursor, Cursor)]
+                    if hasattr(cursor, "listed")]
         return [{"name": name, "statement": item.statement.text, "parameter_types": [
             type_row(type_).shown for type_ in item.types], "prepare_time": datetime.fromtimestamp(item.created_s, UTC),
             "from_sql": item.statement.text[:7].upper() == "PREPARE"} for name, item in self.prepared.items()]

@@ -31,12 +31,12 @@ from phantomdb.core.query.result import Result
 from phantomdb.core.query.values.time_zones import zone_named
 from phantomdb.core.values import VOID, Composite, Enumeration, Type, array, composed, enumerated
 from phantomdb.frontends.sql import cursors, descriptions, settings
-from phantomdb.frontends.sql.base_session import PreparedStatement
 from phantomdb.frontends.sql.cursors import Cursor
 from phantomdb.frontends.sql.datatypes import type_named
 from phantomdb.frontends.sql.descriptions import Columns, Description
 from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.parse import Statement, part, split
+from phantomdb.frontends.sql.settings import PreparedStatement
 from phantomdb.frontends.sql.void_parameters import without_voids
 
 if TYPE_CHECKING:

@@ -206,7 +206,7 @@ def test_an_error_undoes_the_open_transaction(talk: Talk, db: phantomdb.Database
 def test_describe_a_table(looking: Talk) -> None:
     talk = looking
     shown = talk("\\d item")
-    for line in ("Table public.item", " name   | character varying(20) | not null | 'x'",
+    for line in ("Table public.item", " name   | character varying(20) | not null | 'x'::character varying",
                  "    item_pkey: primary key (id)", "Check constraints:", "Referenced by:"):
         assert line in shown.splitlines(), shown
     assert "generated always as (id" in shown and "ON DELETE CASCADE" in shown

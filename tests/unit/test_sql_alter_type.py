@@ -144,4 +144,4 @@ def test_expressions_follow_a_column_that_was_renamed(sql: SqlSession) -> None:
                                 ("CHECK ((length(('äöü n'::text || (y)::text)) > \"new n\"))",)]
     assert rows(sql, "SELECT indexdef FROM pg_indexes WHERE indexname = 'by_n'") == [
         ('CREATE INDEX by_n ON public.item USING btree ((("new n" + 1)), lower((y)::text)) WHERE ("new n" > 3)',)]
-    assert ("(now() AT TIME ZONE 'utc')",) in rows(sql, "SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef")
+    assert ("(now() AT TIME ZONE 'utc'::text)",) in rows(sql, "SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef")

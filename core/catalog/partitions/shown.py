@@ -113,7 +113,7 @@ def as_table(catalog: Catalog, item: Table | View) -> Table | View:
     return replace(table, primary_key=root.primary_key, primary_key_name=name_of(0, [], "pkey"))
 
 
-def without_own(root: Table, partitions: Container[int]) -> Table:
+def without_own(root: Table, partitions: Container[int | None]) -> Table:
     """The root without what is declared on these partitions."""
     def others(items: tuple[Part, ...]) -> tuple[Part, ...]:
         return tuple([item for item in items if item.partition is None or item.partition not in partitions])

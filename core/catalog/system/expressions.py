@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.catalog import Catalog, relation_named
 from phantomdb.core.catalog.objects import OLD, VALUE_ID, Domain, Function, StoredExpression, Table
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.system import lookup
@@ -287,7 +287,6 @@ class _Writer:
 
     def relation(self, text: str) -> Table | SequenceObject | None:
         """The relation that a text names when the expression runs."""
-        from phantomdb.core.query.session_services import relation_named
         own = self.catalog.schema_by_id(self.owner.schema)
         item = relation_named(self.catalog, own.database, (*context.current().search_path, own.name, "public"), text)
         return item if isinstance(item, Table | SequenceObject) else None

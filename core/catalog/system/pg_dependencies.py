@@ -4,7 +4,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import lru_cache
 
-from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.catalog import Catalog, relation_named
 from phantomdb.core.catalog.dependencies import index_columns_of, parts, uses_column
 from phantomdb.core.catalog.objects import Domain, ForeignKey, Function, RoleDefinition, Sequence, Table, View
 from phantomdb.core.catalog.system import oids, routines
@@ -32,7 +32,6 @@ def _relation(number: int, column: int = 0) -> Address:
 
 def used_by(directory: Directory, value: object) -> set[Address]:
     """The functions, types and relations in expressions or plans."""
-    from phantomdb.core.query.session_services import relation_named
     catalog, used = directory.catalog, set()
     for part in parts(value):
         if (function := plan.called_routine(part)) is not None:
