@@ -11,7 +11,7 @@ from phantomdb.core.query.errors import FeatureNotSupported
 
 OLD = "CREATE TABLE t (id serial PRIMARY KEY, name text UNIQUE CHECK (name <> '')); CREATE VIEW v AS TABLE t"
 NEWER = ("CREATE ROLE member", "GRANT SELECT ON v TO PUBLIC", "ALTER TABLE t ENABLE ROW LEVEL SECURITY",
-         "CREATE TABLE p (n int) PARTITION BY RANGE (n)", "CREATE DOMAIN d AS int",
+         "CREATE TABLE p (n int) PARTITION BY RANGE (n)", "CREATE TYPE pair AS (a int, b int)",
          "CREATE TABLE h (n int PRIMARY KEY) PARTITION BY HASH (n)")
 
 
