@@ -62,6 +62,7 @@ def test_spreading_waits_for_finalize(tmp_path: Path, monkeypatch: pytest.Monkey
         first.close()
 
 
+@pytest.mark.long
 def test_the_next_leader_of_the_root_finishes_the_spreading(three: Cluster) -> None:
     three.nodes[1].home.member._spreading.tick = lambda: None
     assert ask(nodes_at(three.any.address), "spread", None)["phase"] == "founding"
@@ -97,6 +98,7 @@ def test_a_replica_whose_folder_is_gone_comes_back_under_another_number(three: C
     eventually(three.is_whole)
 
 
+@pytest.mark.long
 def test_a_node_that_takes_the_place_of_a_lost_one_gets_its_groups(three: Cluster) -> None:
     three.spread_accounts()
     three.stop(3)
@@ -118,6 +120,7 @@ def test_a_change_of_the_map_moves_a_replica_even_the_leader(three: Cluster) -> 
     eventually(three.is_whole)
 
 
+@pytest.mark.long
 def test_an_idle_group_goes_quiet_and_a_read_wakes_it(three: Cluster) -> None:
     spread(three.any)
     eventually(three.leaders_are_as_mapped)

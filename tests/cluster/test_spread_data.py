@@ -172,6 +172,7 @@ def test_two_survivors_of_five_have_all_groups_or_say_which_are_missing(tmp_path
         eventually(five.is_whole)
 
 
+@pytest.mark.long
 def test_one_survivor_of_three_has_all_rows(three: Cluster) -> None:
     three.spread_accounts()
     eventually(lambda: groups_are_whole(three.any) and three.is_whole())
