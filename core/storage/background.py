@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.compaction import CompactionResult
     from phantomdb.core._ext.storage.memtable import MemtableHandle
     from phantomdb.core.options import Options
+    from phantomdb.core.storage.shared_threads import SharedThreads
     from phantomdb.core.storage.store_files import StoreFiles
 
 RETRY_S = 0.25                       # between attempts of failed work
@@ -55,14 +56,14 @@ def _status_of(error: BaseException) -> int:
 class Background:
     """The threads of one store, and their work. close() and compact() also run that work themselves."""
 
-    def __init__(self, store: StoreFiles) -> None:
+    def __init__(self, store: StoreFiles, shared: SharedThreads | None = None) -> None:
         self.store, self.engine, self.control = store, store.engine, store.control
         self._is_stopped = False                                 # writers wait for compactions
         self._errors: dict[str, Exception] = {}                  # of failed work that will be retried, by kind
         self.flushed_bytes = self.compacted_bytes = self.flush_count = self.compaction_count = 0
         self.compaction_seconds = 0.0
         self._cancel = Cancel()
-        shared = store.shared_threads
+        self._shared = shared
         self._limiter = shared.limiter if shared else RateLimiter(self.options.compaction_bytes_per_second)
         self._values = self.control.value_log()
         self._flush_mutex = threading.Lock()
@@ -109,8 +110,8 @@ class Background:
         """Ends the threads. A running compaction is cancelled; a running flush completes."""
         self.cancel()
         self.control.wake_workers(STOP)
-        if self.store.shared_threads:
-            self.store.shared_threads.remove(self)
+        if self._shared:
+            self._shared.remove(self)
         for thread in self._threads:
             if thread is not threading.current_thread():
                 thread.join()

@@ -9,14 +9,24 @@ import select
 import threading
 import time
 from collections import Counter
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.storage.compaction import RateLimiter
 from phantomdb.core._ext.storage.control import COMPACT, FLUSH, LOG
-from phantomdb.core.storage.background import IDLE_CHECK_S, Background
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.control import EngineControl
     from phantomdb.core.options import Options
+
+CHECK_S = 5.0                        # for work that only time makes due, such as the removal of expired versions
+
+
+class Member(Protocol):
+    """A store's Background."""
+
+    control: EngineControl
+
+    def step(self, kind: int) -> bool: ...
 
 
 class SharedThreads:
@@ -26,9 +36,9 @@ class SharedThreads:
         self.limiter = RateLimiter(options.compaction_bytes_per_second)
         self._waker = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
         self._changed = threading.Condition()                # guards the fields below
-        self._members: set[Background] = set()
-        self._due: dict[int, dict[Background, None]] = {FLUSH: {}, COMPACT: {}}      # in the order of their turns
-        self._working: Counter[Background] = Counter()
+        self._members: set[Member] = set()
+        self._due: dict[int, dict[Member, None]] = {FLUSH: {}, COMPACT: {}}      # in the order of their turns
+        self._working: Counter[Member] = Counter()
         self._is_closed = False
         kinds = [(FLUSH, "flush")] + [(COMPACT, "compact")] * options.compaction_threads
         self._threads = [threading.Thread(target=self._watch, name="phantomdb-groups-log", daemon=True)] + [
@@ -37,12 +47,12 @@ class SharedThreads:
         for thread in self._threads:
             thread.start()
 
-    def add(self, member: Background) -> None:
+    def add(self, member: Member) -> None:
         with self._changed:
             self._members.add(member)
         member.control.set_work_fd(self._waker)
 
-    def remove(self, member: Background) -> None:
+    def remove(self, member: Member) -> None:
         """Return once no thread works for it."""
         member.control.set_work_fd(-1)
         with self._changed:
@@ -69,7 +79,7 @@ class SharedThreads:
                 os.eventfd_read(self._waker)
             periodic = 0
             if time.monotonic() >= next_check:
-                periodic, next_check = COMPACT | LOG, time.monotonic() + IDLE_CHECK_S
+                periodic, next_check = COMPACT | LOG, time.monotonic() + CHECK_S
             with self._changed:
                 flagged = [(member, periodic | member.control.wait_for_work(FLUSH | COMPACT | LOG, 0))
                            for member in self._members]
@@ -95,7 +105,7 @@ class SharedThreads:
                     if member in self._members:
                         due[member] = None
 
-    def _step(self, member: Background, kind: int) -> bool:
+    def _step(self, member: Member, kind: int) -> bool:
         with self._changed:
             if member not in self._members:
                 return False

@@ -28,6 +28,7 @@ from phantomdb.core.storage.tree import Tree
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.storage.shared_threads import SharedThreads
 
 ABANDON_S = 5.0                      # how long the interpreter's exit waits for long calls
 _SECOND = 1000 << LOGICAL_BITS
@@ -40,6 +41,8 @@ def commit_clock_ts() -> int:
 
 class LocalStore(StoreFiles):
     """An open database. `is_finalized` tells whether all nodes of its cluster read the newest format."""
+
+    shared_threads: SharedThreads | None = None                  # None: it has background threads of its own
 
     is_finalized: Callable[[], bool] = staticmethod(lambda: True)
 
@@ -67,7 +70,7 @@ class LocalStore(StoreFiles):
                                  "put the file NODE back, and make a backup of the running cluster", path=self.home)
             self.manifest.leave()
             remove_copies(self.file_system, self.directory)
-        self.background = Background(self)
+        self.background = Background(self, self.shared_threads)
         opened_ts = commit_clock_ts()                            # earlier moments match commit timestamps
         self._certain_ts = opened_ts if self.engine.visible_timestamp <= opened_ts + _SECOND else 0
 

@@ -30,7 +30,6 @@ from phantomdb.core.storage.tree import Edit, LogStart, TableMeta, Tree, ValueFi
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.memtable import MemtableHandle
     from phantomdb.core._ext.storage.replication import Replica
-    from phantomdb.core.storage.shared_threads import SharedThreads
 
 
 def as_file_system(value: Any) -> Any:
@@ -60,8 +59,6 @@ def _references(tables: Iterable[TableMeta]) -> dict[int, int]:
 class StoreFiles:
     """`mutex` guards tree, manifest and handles; it is never held while waiting for a lock of the engine that a writer
     may hold for long."""
-
-    shared_threads: SharedThreads | None = None                  # None: it has background threads of its own
 
     def __init__(self, directory: str | os.PathLike[str], options: Options) -> None:
         self.directory = os.path.abspath(os.fspath(directory))
