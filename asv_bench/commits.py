@@ -4,8 +4,8 @@
 
 times      Two clusters of three nodes, one of them spread, take turns with each commit. The client is at the root's
            leader; a statement by one key goes to its row's leader, as with any client of connect().
-recovery   Five nodes. Each in turn coordinates transfers, is killed, and is started again. A client of another node
-           writes to each group, and another wants the rows of the transfers.
+recovery   Five nodes. Each in turn coordinates transfers, is killed, and is started again. Clients of another node
+           write a row in each group, and each row of the transfers. The figures are those of the slowest.
 """
 from __future__ import annotations
 
@@ -108,20 +108,18 @@ def write_all(keys: list[str], session: Session) -> None:
                 [next(_values), *keys])
 
 
-def until_written(db: Any, keys: list[str], is_killed: threading.Event) -> float:
-    """The moment at which the last of these has taken a write that began after the kill."""
-    db.sql("SELECT 1")
-    is_killed.wait()
-    for key in keys:
-        while True:
-            with contextlib.suppress(PhantomError):
-                db.sql(UPDATE.format("bench_item"), [next(_values), key])
-                break
-    return time.monotonic()
+def until_written(db: Any, key: str, is_killed: threading.Event) -> float:
+    """The moment at which this row has taken a write that began after the kill."""
+    while True:
+        is_last = is_killed.wait(0.4)
+        with contextlib.suppress(PhantomError):
+            db.sql(UPDATE.format("bench_item"), [next(_values), key])
+            if is_last:
+                return time.monotonic()
 
 
 def recovery(folder: Path) -> None:
-    with started(folder / "five", 5, is_spread=True) as cluster, ThreadPoolExecutor() as threads:
+    with started(folder / "five", 5, is_spread=True) as cluster, ThreadPoolExecutor(64) as threads:
         others, transferred = map(list, zip(*keys_by_group(cluster, 2), strict=True))
         with phantomdb.connect(f"phantomdb://{cluster.leader}") as db:
             for key in others + transferred:
@@ -134,13 +132,15 @@ def recovery(folder: Path) -> None:
             addresses = [node["address"] for node in ask(nodes_at(cluster.leader), "status")["nodes"]]
             role, is_killed = ", the root's leader" * (addresses[at] == cluster.leader), threading.Event()
             with phantomdb.connect(f"phantomdb://{addresses[at - 1]}") as db:
-                ends = [threads.submit(until_written, db, keys, is_killed) for keys in (others, transferred)]
+                ends = [[threads.submit(until_written, db, key, is_killed) for key in keys]
+                        for keys in (others, transferred)]
                 with repeating(addresses[at], partial(write_all, transferred)):
-                    time.sleep(1)
+                    time.sleep(2)
                     process.kill()
                     killed = time.monotonic()
                     is_killed.set()
-                print(f"| node {at + 1}{role} | {' | '.join(f'{end.result() - killed:.2f} s' for end in ends)} |")
+                writes_s, free_s = (max(end.result() for end in some) - killed for some in ends)
+                print(f"| node {at + 1}{role} | {writes_s:.2f} s | {free_s:.2f} s |")
             process.communicate()
             cluster.processes[at] = again = subprocess.Popen(process.args, stdout=subprocess.PIPE, text=True)
             assert again.stdout

@@ -83,7 +83,8 @@ class Coordinator:
 
     async def settle(self, work: Work) -> int:
         """One group after the other, so that two statements cannot each take some and wait for the rest."""
-        tokens = self._tokens.setdefault(work.holder, {})
+        # A copy, since the settling of a cancelled statement may still go on, and its tokens must not count.
+        tokens = self._tokens[work.holder] = dict(self._tokens.get(work.holder, ()))
         for group, part in sorted(work.parts.items()):
             settled = await self._leaders.ask(
                 group, messages.SETTLE, Settle(group, part, Claims(work.holder, tokens.get(group, 0))))

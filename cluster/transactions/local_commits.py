@@ -62,4 +62,5 @@ def _adopt(leadership: Leadership, tick_ts: int) -> bool:
 
 def _answer(dones: list[Done], majority: Future[None]) -> None:
     for done in dones:
-        done(majority.error and CommitUnknown(f"the commit may take effect yet, or not at all: {majority.error}"))
+        done(None if majority.error is None else
+             CommitUnknown(f"the commit may take effect yet, or not at all: {majority.error}"))

@@ -50,7 +50,7 @@ class ClusterRouter:
         return owners
 
     def now(self) -> int:
-        if self._ticks.is_behind and not self._transactions.is_in_loop():
+        if self._ticks.is_behind and stopping.thread.may_wait and not self._transactions.is_in_loop():
             with suppress(NotLeader):                        # the next call of a client is refused
                 self._transactions.catch_up()
         return self._ticks.now

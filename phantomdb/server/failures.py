@@ -13,7 +13,7 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.errors import (
-    CommitUnknown, DatabaseClosed, DiskFull, LimitExceeded, NotLeader, OutOfMemory, PhantomError,
+    CommitUnknown, DatabaseClosed, DiskFull, GroupUnavailable, LimitExceeded, NotLeader, OutOfMemory, PhantomError,
     RetryableConflict, WritesStopped,
 )
 from phantomdb.core.query.errors import (
@@ -84,7 +84,7 @@ _STATUSES: tuple[tuple[type[PhantomError], int], ...] = (
     (InsufficientPrivilege, 403), (RetryableConflict, 409), (LockNotAvailable, 409), (StatementTimeout, 504),
     (StatementCancelled, 503), (Unauthorized, 401), (Overloaded, 503),
     (LimitExceeded, 422), (OutOfQueryMemory, 422), (DiskFull, 503), (WritesStopped, 503), (DatabaseClosed, 503),
-    (OutOfMemory, 503), (NotLeader, 503), (CommitUnknown, 504))
+    (OutOfMemory, 503), (NotLeader, 503), (GroupUnavailable, 503), (CommitUnknown, 504))
 
 
 def status_of(error: PhantomError) -> int:

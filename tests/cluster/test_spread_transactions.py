@@ -21,6 +21,7 @@ from phantomdb.core import stopping
 from phantomdb.core.errors import CommitUnknown, ForkedProcess, GroupUnavailable, PhantomError, RetryableConflict
 from phantomdb.core.query.errors import StatementCancelled
 from phantomdb.core.storage.spread.router import WouldBlock
+from phantomdb.server.failures import status_of
 
 ROWS = 40
 ADD = "UPDATE account SET balance = balance + ? WHERE id = ?"
@@ -216,6 +217,7 @@ def test_a_group_without_a_majority_stops_its_own_rows_only(tmp_path: Path) -> N
         assert 0 < len(errors) < ROWS
         for error in errors:
             assert (type(error), error.retry) == (GroupUnavailable, True)
+            assert status_of(error) == 503
             assert int(str(error).split()[1]) in down
         with connect(nodes[0]) as db:
             db.kv.put(b"the root", b"goes on")

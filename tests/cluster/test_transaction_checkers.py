@@ -88,15 +88,19 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
     "claims count whichever request has taken them": (
         Mutant(Coordinator, "_claims", "self._tokens.get(work.holder, {}).get(group, 0)", "0", "isolation"),
         cases.test_a_settle_that_was_held_up_does_not_bring_lost_claims_back),
+    "the tokens of a cancelled statement count": (
+        Mutant(Coordinator, "settle", "dict(self._tokens.get(work.holder, ()))", "self._tokens.get(work.holder, {})",
+               "isolation"),
+        cases.test_the_settling_of_a_cancelled_statement_does_not_bring_lost_claims_back),
     "a group decides a transaction that has claims in the root": (
         Mutant(Coordinator, "_decide", "_anchor_of(work)", "work.written[0]", "isolation"),
         cases.test_claims_in_the_root_last_until_the_decision),
 }
+FIRSTS = {mutant.complaint: name for name, (mutant, _) in reversed(MUTANTS.items())}.values()    # one for each checker
 
 
-@pytest.mark.long
-@pytest.mark.sample
-@pytest.mark.parametrize("name", MUTANTS)
+@pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.long] * (name not in FIRSTS))
+                                  for name in MUTANTS])
 def test_mistakes_are_found(name: str) -> None:
     mutant, case = MUTANTS[name]
     with mutant.patch(), pytest.raises(Violation, match=f"^({mutant.complaint}):"):

@@ -370,6 +370,32 @@ def test_a_settle_that_was_held_up_does_not_bring_lost_claims_back() -> None:
         assert scene.end_of(record) == "aborted"
 
 
+def test_the_settling_of_a_cancelled_statement_does_not_bring_lost_claims_back() -> None:
+    with script() as scene:
+        pause: Future[None] = Future()
+
+        async def steps(session: Session) -> None:
+            await session.begin()
+            session.node.agent.tasks.start(session.node.agent.coordinator.settle(session._work(set(), {B1})))
+            await session.node.agent.tasks.sleep(0.2)
+            assert await session.settle([B2])
+            await pause
+            await session.commit()
+
+        scene.hold("settle")
+        record = scene.begin(scene.machines[5], steps, "read committed")
+        scene.until(lambda: scene.held)
+        scene.intercept = None
+        scene.until(lambda: record.writes)
+        scene.lead(B, 3)
+        scene.lead(B, 4)
+        assert scene.change([], [B2], node=3).outcome == "committed"
+        scene.let_go()
+        scene.wait(0.1)
+        pause.set(None)
+        assert scene.end_of(record) == "aborted"
+
+
 # -------------------------------------------------------------------- what is kept, and for how long
 
 def test_outcomes_are_swept_and_then_nothing_is_written() -> None:

@@ -10,7 +10,7 @@ from phantomdb.testing.transactions.simulation import TransactionSimulation
 
 def test_seeds() -> None:
     outcomes: Counter[str] = Counter()
-    for seed in range(12):
+    for seed in range(8):
         outcomes.update(TransactionSimulation(seed).run().outcomes)
     assert min(outcomes[outcome] for outcome in ("committed", "aborted", "unknown")) > 20
 

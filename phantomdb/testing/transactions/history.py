@@ -61,6 +61,7 @@ def versions_in(log: StoreLog, until: int) -> Iterator[tuple[bytes, int, int]]:
                     ts = int.from_bytes(late[:8], "big") or index
                 elif key[0] in KEYSPACES and value is not None:
                     yield key, ts, int(value)
+    assert found is not None, "the simulation has dropped entries of a log, and cannot be checked"
 
 
 class History:

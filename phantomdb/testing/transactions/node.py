@@ -151,7 +151,7 @@ class SimulatedNode(Process):
             self.turn()
 
         if is_large or random.random() < self.cluster.slow_share:
-            self.plan(self.sync_s * random.choice([0.5, 5, 50]), resume)
+            self.plan(self.cluster.sync_s * random.choice([0.5, 5, 50]), resume)
         else:
             run()
         return future

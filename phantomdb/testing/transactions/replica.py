@@ -16,6 +16,7 @@ from phantomdb.core.storage.memory_disk import CrashMode, MemoryFileSystem
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.testing.process import Process
 
+LARGE_BYTES = 1000                   # of a value for the value log; above that of any prepared part without such values
 CRASH_MODES: tuple[CrashMode, ...] = ("lost", "kept", "torn")
 
 
@@ -34,7 +35,8 @@ class SimulatedReplica:
     def _open(self) -> None:
         self.log = StoreLog(LocalStore("/db", Options(
             file_system=self._disk, replicated=True, partitions=1 if self.group == ROOT else TREES, retention_s=0,
-            memtable_bytes=1 << 20, block_cache_bytes=1 << 20, log_segment_bytes=64 << 10, value_threshold_bytes=64)))
+            memtable_bytes=1 << 20, block_cache_bytes=1 << 20, log_segment_bytes=64 << 10,
+            value_threshold_bytes=LARGE_BYTES)))
 
     @property
     def store(self) -> LocalStore:

@@ -35,6 +35,7 @@ from phantomdb.testing.invariants import Violation
 from phantomdb.testing.transactions.cluster import Cluster
 from phantomdb.testing.transactions.history import History, Key, Transaction, versions_in
 from phantomdb.testing.transactions.node import SimulatedNode
+from phantomdb.testing.transactions.replica import LARGE_BYTES
 from phantomdb.testing.transactions.sessions import KEYS, Session, batch_of
 from phantomdb.testing.world import World
 
@@ -188,7 +189,7 @@ class TransactionSimulation(Scene):
         self._is_busy = True
         self.faults = _Faults(self)
         if self.faults.compact not in self.faults.kinds:     # it drops large values, and the log with them
-            self.padding = 100
+            self.padding = LARGE_BYTES
 
     def run(self, seconds: float = 5.0) -> Report:
         try:
