@@ -25,7 +25,7 @@ from phantomdb.cluster import members
 from phantomdb.cluster.checkpoints import CheckpointMessage
 from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Report, Request
 from phantomdb.cluster.key_renewal import KeyRenewal
-from phantomdb.cluster.keys import KeyMessage, KeySet
+from phantomdb.cluster.keys import KeySet
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import Message
@@ -168,15 +168,17 @@ class Node:
             time.sleep(TICK_S / 3)
         replica.close()
 
-    def _in_loop(self, call: Callable[[], None]) -> None:
+    def _in_loop(self, call: Callable[[], object]) -> None:
         """Return once the loop has called it. Before and after the loop's time, this thread does."""
-        future: Future[None] = Future()
+        future: Future[object] = Future()
         if self._thread.is_alive():
             self.post(lambda: future.set_result(call()))
         while self._thread.is_alive():
             with suppress(TimeoutError):
-                return future.result(TICK_S)
-        return None if future.done() else call()
+                future.result(TICK_S)
+                return
+        if not future.done():
+            call()
 
     def _begin(self, replica: LocalReplica) -> None:
         replica.start()
@@ -269,7 +271,7 @@ class Node:
                     replica.copying.receive(message.message)
             elif isinstance(message, CheckpointMessage):
                 self.root.copying.receive(message)
-            elif isinstance(message, KeyMessage) and self.key_renewal:
+            elif self.key_renewal:
                 self.key_renewal.step(message)
 
     def _tick(self) -> None:

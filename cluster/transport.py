@@ -349,7 +349,7 @@ class Transport:
         if self._doorman:
             self._let_in(self._doorman)
         for _ in range(FRAMES_A_TURN):
-            if not self._receiver.get(_EVENTS) & _POLLIN:    # much cheaper than the exception of an empty socket
+            if not int(self._receiver.get(_EVENTS)) & _POLLIN:   # much cheaper than the exception of an empty socket
                 return
             try:
                 parts = self._receiver.recv_multipart(zmq.NOBLOCK)

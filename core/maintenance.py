@@ -18,7 +18,8 @@ __all__ = ["RepairReport", "checkpoint", "repair", "verify", "verify_store"]
 
 def checkpoint(store: LocalStore, path: str | os.PathLike[str], since: str | os.PathLike[str] | None = None) -> None:
     """Creates a database at `path` with everything committed before the call; see Database.checkpoint."""
-    if not store.engine.has_rules:
+    was_whole = not store.engine.has_rules
+    if was_whole:
         link_files(store, path, since)
         if not store.engine.has_rules:
             return

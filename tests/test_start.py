@@ -21,8 +21,8 @@ OPENING = {
     "core._ext.storage": """
         block bridge cache census claims compaction compression constants control engine files folders frames gaps guard
         handover hashing keys keyspace log log_cut log_reader log_recovery log_segments memtable memtable_sort merge
-        own_rows quorum read_cursor read_set replay retention runs scan spilled status table table_cursor table_reader
-        table_writer transaction values view write_set""",
+        own_rows quorum read_cursor read_set replay retention routed runs scan spilled status table table_cursor
+        table_reader table_writer transaction validation values view write_set""",
     "core.catalog": "keys upkeep",
     "core.storage": """
         background file_names limits locks manifest picker store store_files stored_options term timestamps transactions
@@ -42,7 +42,7 @@ STATEMENT = {
     "core.query.fast": "attempts control parameters plans prepared queries statements",
     "core.query.functions": "index registry",
     "core.query.planning": "facts optimizer rewrite",
-    "core.query.rows": "common evaluate executor parts",
+    "core.query.rows": "ahead common evaluate executor parts",
     "core.query.values": "coercion dynamic_types numbers ordering parameters time_zones",
     "core.tables": "collections fields layout_cache rows subscription temporary",
 }

@@ -7,7 +7,7 @@ again if the routine has taken a lock that another transaction may have held sin
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from threading import local
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import ref
@@ -17,8 +17,10 @@ from phantomdb.core.query import context
 from phantomdb.core.query.errors import FeatureNotSupported, ObjectInUse, ReadOnlyTransaction, UndefinedFunction
 
 if TYPE_CHECKING:
+    from random import Random
+
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import Trigger
+    from phantomdb.core.catalog.objects import CatalogObject, Trigger
     from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
@@ -128,7 +130,8 @@ class DetachedRoutines:
 class SettingsOnDemand:
     """The settings of a session that has not used SQL, whose frontend keeps them: a policy may ask for one."""
 
-    text, chance = "", None
+    text = ""
+    chance: Random | None = None
 
     def __init__(self, session: CallingSession) -> None:
         self._session = session
@@ -146,6 +149,12 @@ class SettingsOnDemand:
 
     def change(self, name: str, value: str, is_local: bool) -> str:
         return self._kept().change(name, value, is_local)
+
+    def listed(self, table: str) -> Iterable[Mapping[str, object]]:
+        return self._kept().listed(table)
+
+    def resolved(self, owner: CatalogObject, expression: str | None = None) -> str:
+        return self._kept().resolved(owner, expression)
 
 
 def _function(catalog: Catalog, number: int) -> Function:

@@ -371,7 +371,8 @@ def _create_as(work: Work, node: Node) -> None:
 
 
 _BINDERS: Mapping[str, Callable[[Work, Node], None]] = {
-    "CreateStmt": bind_create_table, "CreateTableAsStmt": _create_as, "SelectStmt": bind_select_into,
+    "CreateStmt": partial(bind_create_table, bind_partition=partitions.bind_create_partition),
+    "CreateTableAsStmt": _create_as, "SelectStmt": bind_select_into,
     "IndexStmt": bind_create_index, "ViewStmt": bind_create_view, "CreateSeqStmt": _create_sequence,
     "CreateSchemaStmt": _create_schema, "CreatedbStmt": _create_database, "CreateExtensionStmt": _create_extension,
     "AlterTableStmt": bind_alter_table, "RenameStmt": bind_rename, "AlterSeqStmt": bind_alter_sequence,

@@ -39,7 +39,7 @@ from phantomdb.frontends.sql.definitions_spreading import spread, take_clause
 from phantomdb.frontends.sql.definitions_steps import Fill, Work
 from phantomdb.frontends.sql.names import Names
 from phantomdb.frontends.sql.parse import Node, kind_of, location_of, names_of, part
-from phantomdb.frontends.sql.partitions import statements as partitions
+from phantomdb.frontends.sql.partitions.clauses import partitioned
 
 # The options of INCLUDING, in the order of the parser's bits. COMPRESSION, STATISTICS and STORAGE have nothing to copy.
 _LIKE_OPTIONS = ("COMMENTS", "COMPRESSION", "CONSTRAINTS", "DEFAULTS", "GENERATED", "IDENTITY", "INDEXES")
@@ -54,8 +54,8 @@ class _TableParts:
     indexes: list[IndexDefinition] = field(default_factory=list)
 
 
-def bind_create_table(work: Work, node: Node) -> None:
-    """CreateStmt."""
+def bind_create_table(work: Work, node: Node, *, bind_partition: Callable[[Work, Node, int, str], None]) -> None:
+    """CreateStmt. `bind_partition` takes PARTITION OF, with the schema and the name."""
     node, hashed = (node, []) if "partbound" in node else take_clause(node)
     only(work, node, "relation", "tableElts", "if_not_exists", "options", "oncommit", "partspec",
          *["inhRelations", "partbound"] * ("partbound" in node))
@@ -70,12 +70,12 @@ def bind_create_table(work: Work, node: Node) -> None:
     pass_over(work, settings)
     elements = [part(item) for item in node.get("tableElts", ())]
     if "partbound" in node:
-        partitions.bind_create_partition(work, node, schema, name)
+        bind_partition(work, node, schema, name)
         return
 
     def create(catalog: Catalog) -> Change:
         change = _create(work, catalog, schema, name, elements)
-        return partitions.partitioned(work, node["partspec"], change) if "partspec" in node else change
+        return partitioned(work, node["partspec"], change) if "partspec" in node else change
 
     work.add(_ending(schema, node["oncommit"], spread(create, hashed)))
 

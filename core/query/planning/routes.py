@@ -33,7 +33,8 @@ def _given(statement: plan.Statement) -> Iterator[tuple[int, dict[int, int]]]:
     """For each table that it writes or scans: the parameters that stored columns equal."""
     if isinstance(statement, plan.Insert):
         source = statement.source
-        values = dict(zip(source.columns, source.rows[0], strict=True)) if isinstance(source, plan.Values) else {}
+        values: dict[plan.Expression, plan.Expression] = (
+            dict(zip(source.columns, source.rows[0], strict=True)) if isinstance(source, plan.Values) else {})
         yield statement.table, {
             assignment.target: parameter.index for assignment in statement.assignments
             if isinstance(parameter := _bare(values.get(_bare(assignment.expression), assignment.expression)),

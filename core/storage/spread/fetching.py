@@ -79,8 +79,8 @@ class Fetching(threading.local):
 
     def read(self, key: bytes, snapshot: int) -> bytes | Literal[False] | None:
         """The key's value; False: it lies in the root."""
-        if self._snapshot == snapshot and (value := self._rows.get(key, False)) is not False:
-            return value
+        if self._snapshot == snapshot and key in self._rows:
+            return self._rows[key]
         if key[:1] == TABLES and self._rules.of(id_of(key), snapshot) is None:
             return False
         self._use(snapshot)

@@ -1,9 +1,11 @@
 """Binds PARTITION BY and FOR VALUES."""
 from __future__ import annotations
 
+from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.objects import Bound, Partitioning, StoredExpression, Table
 from phantomdb.core.catalog.partitions import bounds
-from phantomdb.core.catalog.partitions.definition import require_key
+from phantomdb.core.catalog.partitions.definition import in_step, require_key
+from phantomdb.core.catalog.work import Change
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import DatatypeMismatch, InvalidDefinition, InvalidObjectDefinition
 from phantomdb.core.values import Type
@@ -12,6 +14,13 @@ from phantomdb.frontends.sql.definitions_columns import check_collation
 from phantomdb.frontends.sql.definitions_nodes import Written, column_of
 from phantomdb.frontends.sql.definitions_steps import Work
 from phantomdb.frontends.sql.parse import Node, location_of, names_of
+
+
+def partitioned(work: Work, node: Node, change: Change) -> Change:
+    """PARTITION BY of the table that `change` creates."""
+    table = change.catalog.table(change.created)
+    catalog = change.catalog.with_object(replace(table, partitioning=bind_partitioning(work, table, node)))
+    return change._replace(catalog=in_step(catalog, table.id).catalog)
 
 
 def bind_partitioning(work: Work, table: Table, node: Node) -> Partitioning:

@@ -23,16 +23,17 @@ from phantomdb.core.query.errors import (
 from phantomdb.frontends.sql.definitions_expressions import plan_column
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, column_of
 from phantomdb.frontends.sql.definitions_steps import ChangeCatalog, Work
+from phantomdb.frontends.sql.definitions_tables import with_constraints
+from phantomdb.frontends.sql.definitions_views import with_views_over
 from phantomdb.frontends.sql.names import Names
 from phantomdb.frontends.sql.parse import Node, names_of, part
-from phantomdb.frontends.sql.partitions.clauses import bind_bound, bind_partitioning
+from phantomdb.frontends.sql.partitions.clauses import bind_bound, partitioned
 
 Apply = Callable[[Catalog], Change]
 
 
 def _with_views(work: Work, apply: Apply) -> None:
     """A view over a partition contains its bounds, so it is bound again when they change."""
-    from phantomdb.frontends.sql.definitions_views import with_views_over
     work.add(lambda catalog: with_views_over(work.names, apply(catalog)))
 
 
@@ -45,13 +46,6 @@ def _partitioning(catalog: Catalog, number: int) -> Partitioning:
 def _relation(work: Work, node: Node) -> int:
     name = QualifiedName.of(node)
     return work.names.relation(name.name, name.schema, name.position).id
-
-
-def partitioned(work: Work, node: Node, change: Change) -> Change:
-    """PARTITION BY of the table that `change` creates."""
-    table = change.catalog.table(change.created)
-    catalog = change.catalog.with_object(replace(table, partitioning=bind_partitioning(work, table, node)))
-    return change._replace(catalog=partitions.in_step(catalog, table.id).catalog)
 
 
 def _with_hash(catalog: Catalog, number: int) -> Catalog:
@@ -71,7 +65,6 @@ def _attached(work: Work, catalog: Catalog, parent: int, table: int, bound: Node
 
 def bind_create_partition(work: Work, node: Node, schema: int, name: str) -> None:
     """CREATE TABLE ... PARTITION OF: a table like its parent, which is then attached."""
-    from phantomdb.frontends.sql.definitions_tables import with_constraints
     parent, elements = _relation(work, node["inhRelations"][0]["RangeVar"]), list(map(part, node.get("tableElts", ())))
 
     def apply(catalog: Catalog) -> Change:

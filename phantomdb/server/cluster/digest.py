@@ -24,9 +24,9 @@ OF_GROUP = bytes(sorted(b"m" + PREPARED + PLACED + TABLES + OUTCOMES))
 
 
 class Moment(NamedTuple):
-    """A replica that has the entries up to `index` has all versions up to `timestamp`."""
+    """A replica that has the entries up to `entry` has all versions up to `timestamp`."""
 
-    index: int
+    entry: int
     timestamp: int
 
 

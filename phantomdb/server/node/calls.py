@@ -40,6 +40,7 @@ from phantomdb.server.node.streams import Stream, opened
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
+    from phantomdb.core.query.planning.routes import Route
     from phantomdb.core.shortcuts import Reason
     from phantomdb.protocol._ext.quick_answers import QuickAnswers
     from phantomdb.server.admission.client import Client
@@ -294,6 +295,8 @@ class Calls(SessionCalls):
 
     def call_run(self, number: int, parameters: Any) -> Answer:
         """Run an earlier statement again, by its number."""
+        if not 0 <= number < len(self._by_number):
+            raise InvalidArgument(f"this connection has no statement {number}")
         result = self._frontend("sql").execute(self._by_number[number], parameters)
         if self._columns.get(number) == (result.names, result.types):
             self._quick.learn(number, self._by_number[number], parameters)
@@ -357,7 +360,7 @@ class Calls(SessionCalls):
     def call_collection_route(self, name: str) -> Answer:
         return self._routed(routes.of_collection(self.session, name))
 
-    def _routed(self, route: routes.Route | None) -> Answer:
+    def _routed(self, route: Route | None) -> Answer:
         member = None if self._server.home is None else self._server.home.member
         return Done([None, []] if member is None or not member.is_spread else [route, routes.leaders(member)])
 

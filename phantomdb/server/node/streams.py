@@ -123,7 +123,7 @@ def _live_update(update: LiveUpdate) -> list[Any]:
 def _row_batch(batch: RowBatch) -> list[Any]:
     """A table comes with the columns that some row of the batch shows. Beside a key alone, the others are nil."""
     tables = {change.table.id: change.table for change in batch.changes}
-    changes = [[change.table.id, change.key, change.old, change.new] for change in batch.changes]
+    changes: list[list[Any]] = [[change.table.id, change.key, change.old, change.new] for change in batch.changes]
     shown: dict[int, Sequence[int]] = {number: range(len(table.columns)) for number, table in tables.items()}
     for number, table in tables.items():
         if table.has_row_security or table.grants:

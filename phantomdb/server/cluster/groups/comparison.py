@@ -44,7 +44,7 @@ class Slice(Struct, frozen=True, array_like=True):
     start: bytes
 
 
-COMPARE = Method("groups.compare", Slice, Result, is_repeatable=True)
+COMPARE = Method("groups.compare", Slice, tuple[bytes, bytes], is_repeatable=True)   # the answer is a Result
 GIVE_UP = Method("groups.give_up", Which, bool, is_repeatable=True)
 MOMENT = Method("groups.moment", int, Moment, is_repeatable=True)
 
@@ -123,7 +123,7 @@ class GroupComparison:
     def _answer(self, _node: int, asked: Slice) -> Result:
         replica = self._held(asked.which)
         store = replica.store
-        if not replica.log.replica.wait(asked.moment.index, WAIT_MS):
+        if not replica.log.replica.wait(asked.moment.entry, WAIT_MS):
             raise NotLeader("this replica has not caught up with its group yet")
         if not asked.moment.timestamp:                       # nothing was ever written
             return b"empty", b""
@@ -152,7 +152,7 @@ class GroupComparison:
                 if (replica := self._groups.replica(group))]
         with ExitStack() as snapshots:
             stores = {group: replica.store for group, replica, moment in held
-                      if replica.log.replica.wait(moment.index, VERIFY_WAIT_MS)}
+                      if replica.log.replica.wait(moment.entry, VERIFY_WAIT_MS)}
             for group, _, moment in held:                    # first: reading all may outlast the retention
                 if group in stores:
                     snapshots.enter_context(KeySpace(stores[group].engine, 0).snapshot_at(moment.timestamp))

@@ -41,7 +41,7 @@ class Restoring:
         self.done = self.total = 0
         self._mutex = threading.Lock()
 
-    def restore(self, database: Database, path: str) -> None:
+    def restore(self, database: Database, path: object) -> None:
         """`path`: a backup on this machine. Raises InvalidArgument, and the errors of opening and of commits."""
         if not isinstance(path, str) or not os.path.isabs(path):
             raise InvalidArgument("the path of a backup has to be absolute: it begins with /")
