@@ -16,7 +16,7 @@ from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.cursor import refuse_collation
 from phantomdb.frontends.document.errors import CommandNotSupported, NamespaceExists, NamespaceNotFound
 from phantomdb.frontends.document.filters import compile_filter
-from phantomdb.frontends.document.names import create, find, schemas
+from phantomdb.frontends.document.names import create, find, is_listed, schemas
 from phantomdb.frontends.document.stages import Pipeline
 from phantomdb.frontends.document.validators import Validator
 from phantomdb.frontends.document.watching import ChangeStream
@@ -71,6 +71,8 @@ class DocumentDatabase:
         names: dict[str, dict[str, Any]] = {}
         for schema in schemas(core, catalog):
             for table in catalog.tables(schema):
+                if not is_listed(core, catalog, table):
+                    continue
                 options = {"validator": loads(table.validator)} if table.validator else {}
                 names.setdefault(table.name, {"name": table.name, "type": "collection", "options": options})
         return iter([description for description in names.values() if wanted.matches(description)])

@@ -74,3 +74,10 @@ def renamed(catalog: Catalog, table: Table, name: str) -> Catalog:
             catalog = rename_index(catalog, table.id, index.name, stored_name(
                 name, index.name.removeprefix(f"{table.name}."), []))
     return catalog
+
+
+def is_listed(session: Session, catalog: Catalog, table: Table) -> bool:
+    """Whether the session is told of a table's name, indexes and validator. Anonymous visitors may ask for them."""
+    rights = session.limits(catalog)
+    return rights is None or (rights.may_use(table) and any(
+        rights.may_any(privilege, table) for privilege in ("select", "insert", "update", "delete")))

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.access import AccessPath
+from phantomdb.frontends.document.names import find
 from phantomdb.frontends.document.operations import Delete, Insert, Outcome, Update
 from phantomdb.frontends.document.pipelines import Aggregation
 from phantomdb.frontends.document.runner import CollectionRunner
@@ -86,7 +87,12 @@ def aggregate(runner: CollectionRunner, pipeline: Pipeline, let: Mapping[str, An
     with runner.read_tables() as rows:
         documents = list(Aggregation(session, runner.name, pipeline[:-1], let, max_time_ms).run(rows, hint))
     if verb == "$out":
-        replace(argument if isinstance(argument, str) else argument["coll"], documents)
+        name = argument if isinstance(argument, str) else argument["coll"]
+        table = find(session, session.catalog, name)
+        if table is not None and (table.has_row_security or table.grants):
+            raise LimitExceeded("the result of $out is too large for one transaction, and a new collection would lack "
+                                f"the grants and policies of {name}; use $merge")
+        replace(name, documents)
         return
 
     def merge(part: list[Document]) -> None:

@@ -13,7 +13,7 @@ from bson import ObjectId
 
 from phantomdb.core._ext.rows.document_groups import Grouping
 from phantomdb.core.catalog.objects import IndexState
-from phantomdb.core.query.errors import StatementTimeout
+from phantomdb.core.query.errors import InsufficientPrivilege, StatementTimeout
 from phantomdb.frontends.document import plans
 from phantomdb.frontends.document.access import Sort
 from phantomdb.frontends.document.documents import Documents, Match, PlainDocuments, RowDocuments
@@ -259,6 +259,14 @@ class Aggregation:
         kept = list(documents)                              # it may read the collection that it replaces
         target = self._target(target_name, "$out")
         assert self._rows is not None
+        table, rights = target.table.table, self.session.limits(self._rows.catalog)
+        if rights is not None and rights.has_policies(table):
+            raise InsufficientPrivilege(f"permission denied: $out would remove the documents of {table.name} that row "
+                                        "security hides; use $merge", table=table.name)
+        for user, _ in self._rows.catalog.referencing(table.id):
+            if user.id != table.id:
+                raise CommandNotSupported(f"$out cannot replace {table.name}, which a foreign key of {user.name} "
+                                          "refers to; use $merge")
         self._rows.clear(target.table.layout)
         for document in kept:
             target.insert(document)

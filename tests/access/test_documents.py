@@ -105,3 +105,27 @@ def test_the_fields_of_hidden_documents_are_not_known(db: Any) -> None:
     assert ids(ada, "SELECT n FROM post ORDER BY _id") == [1, 3]
     assert "diary" not in ids(ada, "SELECT column_name FROM information_schema.columns WHERE table_name = 'post'")
     assert "diary" not in ids(ada, "SELECT attname FROM pg_attribute WHERE attrelid = 'post'::regclass")
+
+
+@pytest.mark.parametrize("name", ["share", "post"])
+@pytest.mark.parametrize("role", ["member", "writer"])
+def test_out_removes_no_hidden_document(db: Any, name: str, role: str) -> None:
+    db.sql("INSERT INTO share VALUES (2, 'bob'); ALTER TABLE share ENABLE ROW LEVEL SECURITY;"
+           "GRANT ALL ON post, share TO PUBLIC")
+    before = list(db[name].find())
+    with pytest.raises(InsufficientPrivilege, match=r"use \$merge"):
+        db.session(role=role, claims={"sub": "ada"}).collection(name).aggregate([{"$out": name}])
+    assert list(db[name].find()) == before
+
+
+def test_out_leaves_no_row_without_its_parent(db: Any) -> None:
+    db.sql("INSERT INTO share VALUES (2, 'bob')")
+    with pytest.raises(PyMongoError, match="foreign key of share"):
+        db["note"].aggregate([{"$match": {"id": 1}}, {"$out": "note"}])
+    assert ids(db) == [1, 2, 3]
+
+
+def test_a_role_is_told_only_of_its_collections(db: Any) -> None:
+    db.sql("CREATE TABLE payroll (id int); CREATE TABLE contact (text text); GRANT INSERT (text) ON contact TO member")
+    assert sorted(user(db).frontend("document").list_collection_names()) == ["contact", "note", "post", "share"]
+    assert "payroll" in db.session(role="reader").frontend("document").list_collection_names()

@@ -72,6 +72,11 @@ def test_pipelines_that_write(db: phantomdb.Database) -> None:
     assert copy.count_documents({"n": {"$gte": 5000}}) == COUNT
 
 
+class TooLarge(parts.Aggregation):
+    def run(self, *_arguments: Any) -> Any:
+        raise LimitExceeded("more than a transaction may write")
+
+
 def test_a_pipeline_that_writes_in_parts_keeps_its_time_limit(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
                                                               ) -> None:
     limits = []
@@ -81,12 +86,20 @@ def test_a_pipeline_that_writes_in_parts_keeps_its_time_limit(db: phantomdb.Data
             limits.append(self._max_time_ms)
             return super().run(*arguments)
 
-    class TooLarge(parts.Aggregation):
-        def run(self, *_arguments: Any) -> Any:
-            raise LimitExceeded("more than a transaction may write")
-
     monkeypatch.setattr(parts, "Aggregation", Watched)
     monkeypatch.setattr("phantomdb.frontends.document.collection.Aggregation", TooLarge)
     db.collection("big").insert_many(documents())
     db.collection("big").aggregate([{"$out": "copy"}], maxTimeMS=600_000)
     assert limits == [600_000] and db.collection("copy").count_documents({}) == COUNT
+
+
+@pytest.mark.parametrize("rule", ["ALTER TABLE target ENABLE ROW LEVEL SECURITY", "GRANT SELECT ON target TO PUBLIC"])
+def test_a_large_out_does_not_drop_the_rules_of_its_target(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
+                                                           rule: str) -> None:
+    monkeypatch.setattr("phantomdb.frontends.document.collection.Aggregation", TooLarge)
+    db["big"].insert_one({"_id": 1})
+    db["target"].insert_one({"_id": -1})
+    db.sql(rule)
+    with pytest.raises(LimitExceeded, match="grants and policies of target"):
+        db["big"].aggregate([{"$out": "target"}])
+    assert list(db["target"].find()) == [{"_id": -1}]
