@@ -294,7 +294,7 @@ class ChangeBinder:
         if not body["relation"].get("inh") and table.partitioning is not None and (
                 self._view is None or (self._view.view.partition and self._view.view.partition.partitioning)):
             item.plan = plan.Filter(item.plan, plan.FALSE)   # ONLY: its rows are those of its partitions
-        item = FromBinder(self.queries, None).beside(item, others)
+        item = FromBinder(self.queries, None, body).beside(item, others)
         if "whereClause" in body:
             condition = ExpressionBinder(self.queries, item.scope, c.WHERE).condition(body["whereClause"])
             item.plan = plan.Filter(item.plan, condition)
@@ -387,7 +387,7 @@ class ChangeBinder:
         if self._view is not None:
             raise FeatureNotSupported("MERGE into a view", position=body["relation"]["RangeVar"].get("location")
                                       if "RangeVar" in body["relation"] else body["relation"].get("location"))
-        binder = FromBinder(self.queries, None)
+        binder = FromBinder(self.queries, None, body)
         source = binder.item(body["sourceRelation"], Scope())
         target = binder.stored(table, alias)
         assert isinstance(target.plan, plan.Scan)

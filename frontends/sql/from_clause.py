@@ -21,6 +21,7 @@ from phantomdb.frontends.sql import clauses as c
 from phantomdb.frontends.sql import catalog_types, collections, record_sets
 from phantomdb.frontends.sql.binders import BaseQueryBinder, CommonTable
 from phantomdb.frontends.sql.expressions import ExpressionBinder
+from phantomdb.frontends.sql.missing_rows import optional
 from phantomdb.frontends.sql.output_names import output_name
 from phantomdb.frontends.sql.parse import Node, kind_of, location_of, names_of, part, text_of
 from phantomdb.frontends.sql.routines.calls import bind_rows
@@ -43,10 +44,10 @@ class FromItem:
 
 
 class FromBinder:
-    """Binds the FROM of one SELECT. `outer`: the scope around the SELECT."""
+    """Binds the FROM of one SELECT. `outer`: the scope around the SELECT. `statement`: all that may name its items."""
 
-    def __init__(self, queries: BaseQueryBinder, outer: Scope | None) -> None:
-        self.queries, self.outer = queries, outer
+    def __init__(self, queries: BaseQueryBinder, outer: Scope | None, statement: Node | None = None) -> None:
+        self.queries, self.outer, self._statement = queries, outer, statement
         self.builder = queries.builder
 
     def bind(self, nodes: Sequence[Node]) -> FromItem:
@@ -109,7 +110,12 @@ class FromBinder:
                 raise InvalidColumnReference("invalid reference to FROM-clause entry: the combining JOIN type must be "
                                              "INNER or LEFT for a LATERAL reference", position=location_of(node))
             is_lateral = False
-        return FromItem(plan.Join(kind, left.plan, right.plan, bound, is_lateral), scope)
+        first, second = left.plan, right.plan
+        if kind in (plan.JoinKind.RIGHT, plan.JoinKind.FULL):
+            first = optional(self.queries, first, left.scope.relations, self._statement)
+        if kind in (plan.JoinKind.LEFT, plan.JoinKind.FULL):
+            second = optional(self.queries, second, right.scope.relations, self._statement)
+        return FromItem(plan.Join(kind, first, second, bound, is_lateral), scope)
 
     def _using(self, left: FromItem, right: FromItem, kind: plan.JoinKind, names: list[str], node: Node
                ) -> tuple[plan.Expression | None, NamedColumns]:

@@ -195,7 +195,7 @@ class QueryBinder(BaseQueryBinder):
     def _select(self, body: Node, outer: Scope | None) -> plan.Query:
         if "intoClause" in body:
             raise FeatureNotSupported("SELECT INTO here")
-        source = FromBinder(self, outer).bind(body.get("fromClause", ()))
+        source = FromBinder(self, outer, body).bind(body.get("fromClause", ()))
         windows = {window["WindowDef"]["name"]: window["WindowDef"] for window in body.get("windowClause", ())}
         where = None
         if "whereClause" in body:

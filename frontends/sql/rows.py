@@ -145,7 +145,10 @@ class RowBinder:
         own = None if relation.table is None else names.catalog.composite(relation.table)
         if own is not None and type_ == record(own.names, own.types):
             type_ = composed(own)
-        return self.builder.row(type_, values, self.test(values, False))
+        return self.builder.row(type_, values, self._is_missing(relation))
+
+    def _is_missing(self, relation: Relation) -> plan.Expression:
+        return self.test(relation.presence, False) if relation.presence else plan.FALSE
 
     def constructed(self, nodes: Sequence[Node]) -> plan.Expression:
         """ROW(a, b), whose fields are f1, f2, ..."""
@@ -267,7 +270,7 @@ class RowBinder:
                                                                for value in self._parts(parts)])
             relation = self.whole(node)
             if relation is not None and not is_distinct:
-                missing = self.test([column for _, column in relation.columns], False)
+                missing = self._is_missing(relation)
                 return self.builder.case([(missing, self.builder.literal(None))], self.builder.literal(1))
         return self.binder.bind(node)
 

@@ -37,6 +37,7 @@ class Relation:
     document: plan.Column | None = None                      # of a collection: the column that has the fields
     field: Callable[[tuple[str, ...]], plan.Expression] | None = None            # ... and what a path of them means
     system: NamedColumns = attribute(default_factory=list)   # ctid and the like: found by their names alone
+    presence: list[plan.Expression] = attribute(default_factory=list)    # all NULL where an outer join lacks the row
 
 
 class Scope:
@@ -65,6 +66,7 @@ class Scope:
                     numbers.add(value.id)
                 else:
                     numbers |= references(value)
+            numbers.update(value.id for value in relation.presence if isinstance(value, plan.Column))
         return numbers
 
     def relation(self, alias: str, schema: str = "", position: int | None = None) -> Relation | None:
@@ -174,9 +176,10 @@ class Scope:
 
 class Variables(ABC):
     """The parameters and variables of the routine whose statement is bound. `conflict`: what a name means that is also
-    a column: "column", "variable", or an "error"."""
+    a column: "column", "variable", or an "error". `is_stored`: the routine is in the catalog, so the admin wrote it."""
 
     conflict = "column"
+    is_stored = True
 
     @abstractmethod
     def find(self, names: Sequence[str]) -> Callable[[], plan.Expression] | None:
