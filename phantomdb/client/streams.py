@@ -139,12 +139,24 @@ class CommitFeed(Feed[T]):
         return self._batch_of(item)
 
 
+class RowFeed(CommitFeed[RowBatch]):
+    """It names a position only to resume: under row security, any position takes the right to read the past."""
+
+    async def subscribe(self, connection: Connection) -> int:
+        if self.position is not None:
+            return await super().subscribe(connection)
+        position = await value_of(connection, "timestamp")
+        number = Subscribed.of(await connection.call("subscribe", *self._call, None)).subscription
+        self.position = position
+        return number
+
+
 def keys_feed(since: int | None, timeout_s: float | None) -> CommitFeed[Batch]:
     return CommitFeed(("watch",), since, batch_of, timeout_s)
 
 
 def rows_feed(tables: Iterable[str] | None, since: int | None, timeout_s: float | None) -> CommitFeed[RowBatch]:
-    return CommitFeed(("changes", None if tables is None else list(tables)), since, row_batch_of, timeout_s)
+    return RowFeed(("changes", None if tables is None else list(tables)), since, row_batch_of, timeout_s)
 
 
 class NotificationFeed(CommitFeed[Notification]):

@@ -97,3 +97,11 @@ def test_aio(server: Server) -> None:
             return (await bob.sql("SELECT id FROM note")).fetchall()
 
     assert asyncio.run(own()) == [(2,)]
+
+
+def test_a_client_follows_changes_without_the_right_to_the_past(server: Server) -> None:
+    with phantomdb.connect(address(server), key=server.keys["member"]) as ada, ada.changes(["note"]) as feed:
+        server.db.sql("UPDATE note SET title = title || '!'")
+        batch = feed.next(PATIENCE_S)
+        assert [change.key for change in batch.changes] == [(1,), (3,)]
+        assert error_of(ada.changes, ["note"], since=batch.timestamp).code == "insufficient_privilege"

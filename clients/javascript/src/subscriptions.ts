@@ -42,8 +42,10 @@ async function* subscribed(
     const wasClosed = pool.isClosed;
     try {
       connection = await pool.take();
-      if (kind === "changes") parts[1] ??= (await connection.call("timestamp", []))[1];
+      // A position is sent only to resume: under row security, any position takes the right to read the past.
+      const start = kind === "changes" ? parts[1] ?? (await connection.call("timestamp", []))[1] : undefined;
       const [, number, about] = await connection.call("subscribe", [kind, ...parts]);
+      if (start !== undefined) move?.(start);
       if (kind === "documents" && about !== null) move?.(about);
       while (!isOver) {
         const [, item, isLast, position] = await connection.call("item", [number, WAIT_S]);
