@@ -90,8 +90,10 @@ class Rights:
     # ---------------------------------------------------------------- grants
 
     def may(self, privilege: str, item: Securable, column: int | None = None) -> bool:
-        """Whether the role has the privilege on the object, or on that column of it."""
-        if self.level is not None and (self.level is Role.ADMIN or (
+        """Whether the role has the privilege on the object, or on that column of it. TRUNCATE removes hidden rows,
+        too, so under policies even a writer needs a grant for it."""
+        passes_policies = privilege == "truncate" and isinstance(item, Table) and self.has_policies(item)
+        if self.level is not None and not passes_policies and (self.level is Role.ADMIN or (
                 privilege not in _NOT_OF_WRITERS if self.level is Role.WRITER
                 else privilege in _OF_READERS and not (privilege == "usage" and isinstance(item, Sequence)))):
             return True

@@ -332,3 +332,27 @@ def test_a_frontend_that_knows_nothing_of_rules_gets_no_hidden_row(db: Any) -> N
         with pytest.raises(InsufficientPrivilege):
             bob.run(work)
     assert not bob.run(lambda rows: RowStatement(rows).writer(table.id).delete(rows.layout(table.id).keys.encode([1])))
+
+
+@pytest.mark.parametrize("text", ["TRUNCATE note, share", "TRUNCATE tag CASCADE"])
+def test_a_writer_needs_a_grant_to_truncate_under_policies(db: Any, text: str) -> None:
+    db.sql("CREATE TABLE tag (id int PRIMARY KEY); ALTER TABLE note ADD tag int REFERENCES tag")
+    writer = db.session(role="writer")
+    assert state_of(writer, text) == "42501"
+    assert (ids(writer, "SELECT has_table_privilege('note', 'truncate')"), ids(db)) == ([False], [1, 2, 3])
+    db.sql("GRANT TRUNCATE ON note TO writer")
+    writer.sql(text)
+    assert ids(db) == []
+
+
+@pytest.mark.parametrize("body", ["BEGIN PERFORM {}; END", "DECLARE x text := {}; BEGIN END",
+                                  "BEGIN EXECUTE 'SELECT {}'; END", "BEGIN EXECUTE 'SELECT {}, $1' USING 1; END"])
+def test_a_do_block_needs_the_rights_for_what_it_calls(db: Any, body: str) -> None:
+    db.sql("""CREATE SCHEMA private; CREATE FUNCTION private.pepper() RETURNS text LANGUAGE sql AS $$ SELECT 'p' $$;
+              GRANT EXECUTE ON FUNCTION private.pepper TO member;
+              CREATE FUNCTION salt() RETURNS text LANGUAGE sql AS $$ SELECT 's' $$;
+              CREATE FUNCTION both_used() RETURNS text LANGUAGE sql AS $$ SELECT salt() || private.pepper() $$;
+              GRANT EXECUTE ON FUNCTION both_used TO member""")
+    for call in ("salt()", "private.pepper()"):
+        assert state_of(user(db), f"DO $$ {body.format(call)} $$") == "42501"
+    user(db).sql(f"DO $$ {body.format('both_used()')} $$")

@@ -74,9 +74,9 @@ def _function(binder: BaseExpressionBinder, call: Node) -> Invocation | None:
 
 
 def _require_execute(binder: BaseExpressionBinder, function: Function) -> None:
-    """The body of a function may call another without a grant, unless that one has more rights than its caller."""
-    rights = binder.queries.names.rights
-    if rights is not None and (binder.queries.variables is None or function.is_definer):
+    """A stored function may call another without a grant, unless that one has more rights than its caller."""
+    rights, variables = binder.queries.names.rights, binder.queries.variables
+    if rights is not None and (variables is None or not variables.is_stored or function.is_definer):
         rights.require_use(function)
         rights.require("execute", function)
 

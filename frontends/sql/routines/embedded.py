@@ -55,7 +55,7 @@ class FrameVariables(Variables):
 
     def __init__(self, builder: Builder, frame: Frame, namespace: Namespace, statement: Statement) -> None:
         self._builder, self._frame, self._namespace, self._statement = builder, frame, namespace, statement
-        self.conflict = namespace.conflict
+        self.conflict, self.is_stored = namespace.conflict, frame.is_stored
         self.inputs: list[_Input] = []
         self.types: dict[int, Type | None] = {}
 

@@ -72,6 +72,7 @@ class Frame:
 
     __slots__ = ("_turns", "attempt", "domains", "errors", "result", "returned", "row_count", "rows", "session", "sql",
                  "types", "values")
+    is_stored = True                     # see Variables
 
     def __init__(self, sql: BaseSqlSession, values: list[Any], types: list[Type | None], result: Type = VOID,
                  attempt: Attempt | None = None) -> None:

@@ -215,13 +215,20 @@ def run_call(sql: BaseSqlSession, statement: Statement, node: Node, parameters: 
     return Result(tag="CALL") if row is None else Result(row.names, row.types, [tuple(outputs)], None, "CALL", 1)
 
 
+class _BlockFrame(Frame):
+    """That of DO, which any role may write."""
+
+    __slots__ = ()
+    is_stored = False
+
+
 def run_block(sql: BaseSqlSession, text: str) -> None:
     """DO. Errors of the statements in it."""
     function = Function(0, 0, "inline_code_block", (), VOID, text, language="plpgsql")
 
     def work() -> None:
         program = compiled(function, _NOTHING)
-        _run(function, program, Frame.of(sql, program.width, (), ()))
+        _run(function, program, _BlockFrame.of(sql, program.width, (), ()))
 
     sql.session.run_routine(work)
 

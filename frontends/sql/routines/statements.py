@@ -508,7 +508,7 @@ def _dynamic(text: Node, node: Node, names: Namespace) -> _Rows:
         if (written := query.value_as(frame, TEXT)) is None:
             raise NullValueNotAllowed("query string argument of EXECUTE is null")
         values = [value.value(frame) for value in using]
-        inner = Frame.of(frame.sql, len(values) + 1, [value for value, _ in values], [type_ for _, type_ in values])
+        inner = frame.of(frame.sql, len(values) + 1, [value for value, _ in values], [type_ for _, type_ in values])
         outcome = Result(), TEXT
         for statement in known.get(written) or known.put(written, [embedded(item.text, namespace)
                                                                    for item in split(written)]):
