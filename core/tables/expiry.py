@@ -42,7 +42,7 @@ class Expiry:
             value = layout.first_value(row)
             moments = [_moment(item) for item in value] if isinstance(value, list) else [_moment(value)]
             present = [moment for moment in moments if moment is not None]
-            if present and now - min(present) >= span and layout.covers(row):
+            if present and _has_passed(min(present), span, now) and layout.covers(row):
                 return False
         return True
 
@@ -66,6 +66,14 @@ class Expiry:
                     bounds = [(_FIRST.date(), day), (_FIRST, plain), (_FIRST.replace(tzinfo=datetime.UTC), last)]
             for low, high in bounds:
                 yield layout, layout.keys.range(low=low, high=high)
+
+
+def _has_passed(moment: datetime.datetime, span: datetime.timedelta, now: datetime.datetime) -> bool:
+    """An infinite moment can be compared, but not subtracted."""
+    try:
+        return moment <= now.astimezone(datetime.UTC) - span
+    except OverflowError:                                    # as in Expiry.expired
+        return False
 
 
 def _moment(value: Any) -> datetime.datetime | None:

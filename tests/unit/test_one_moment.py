@@ -93,3 +93,15 @@ def test_the_moment_counts_in_definitions(text: str, shown: str) -> None:
         assert db.sql(f"SELECT * FROM {shown}").fetchall() == [(1,)]
         with pytest.raises(phantomdb.PhantomError, match="stands behind the name of a table that is read"):
             db.sql(f"DROP TABLE item AS OF SYSTEM TIME '{moment}'")
+
+
+@pytest.mark.parametrize("type_name", ["timestamptz", "timestamp", "date"])
+def test_infinity_never_expires_and_its_opposite_at_once(type_name: str) -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql(f"CREATE TABLE login (id integer PRIMARY KEY, seen {type_name})")
+        db.sql("CREATE INDEX ON login (seen) WITH (expire_after = '1 hour')")
+        db.sql("INSERT INTO login VALUES (1, 'infinity'), (2, '-infinity')")
+        for executor in ("row", "vector"):
+            db.sql(f"SET phantomdb.executor = '{executor}'")
+            assert db.sql("SELECT id FROM login").fetchall() == [(1,)]
+        db.sql("INSERT INTO login VALUES (2, NULL)")
