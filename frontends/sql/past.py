@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 def catalogs(session: Session, statement: Statement, types: Sequence[Type], values: Sequence[Any]
              ) -> dict[int, Catalog]:
     """The catalogs by the locations of AS OF. `types` and `values`: of the statement's parameters. SnapshotTooOld."""
-    from phantomdb.core.query.vector.sources import past_timestamp
+    from phantomdb.core.query.past import past_timestamp
     now = utc_now() if session.rows is None else session.rows.now
     queries = QueryBinder(Builder(types), Names(session.catalog, session.name, session.search_path), statement.as_of)
     by_location: dict[int, Catalog] = {}

@@ -92,8 +92,7 @@ def prepare(query: plan.Query, catalog: Catalog, engine: QueryEngine, core: Tran
         most = MOST_COST + TABLE_SHARE * sum(figures.row_count for figures in preparer.known.values())
         if root.cost + root.once > most and not is_forced:
             return None
-        may_give_up = not is_forced and not asks & VOLATILE
-        return RowPlan(preparer, root, int(READ_FACTOR * most) if may_give_up else None)
+        return RowPlan(preparer, root, int(READ_FACTOR * most) if preparer.may_give_up else None)
     except (NotForRows, RecursionError, StatementTooComplex):
         return None
     finally:
@@ -106,6 +105,7 @@ class _Preparer:
 
     def __init__(self, catalog: Catalog, engine: QueryEngine, query: plan.Query, *, is_forced: bool) -> None:
         self.catalog, self.engine, self.query, self.is_forced = catalog, engine, query, is_forced
+        self.may_give_up = not is_forced and not facts(query.plan).traits & VOLATILE
         self.known: dict[int, TableFigures] = {}
         self.needs_rows = False
         self.is_repeated = False

@@ -87,11 +87,12 @@ class PhysicalNode:
 
 class Preparer(Protocol):
     """Finds physical nodes. `is_repeated`: the node being prepared runs for each outer row; `is_forced`: the vector
-    executor must not take over."""
+    executor must not take over; `may_give_up`: it may do so even during a run."""
 
     catalog: Catalog
     engine: QueryEngine
     is_forced: bool
+    may_give_up: bool
     is_repeated: bool
 
     def node(self, node: plan.Node, wanted: Preference | None = None) -> PhysicalNode: ...

@@ -28,7 +28,7 @@ from phantomdb.core.query.planning.facts import ROUTINE, SUBQUERY, VOLATILE, fac
 from phantomdb.core.query.planning.optimizer import branches, conjuncts
 from phantomdb.core.query.rows.ahead import MOST_ROWS
 from phantomdb.core.query.rows.parts import (
-    ROW_COST, SORT_COST, Assembly, Detail, NotForRows, PhysicalNode, Preference, Preparer, RowOrder,
+    ROW_COST, SORT_COST, Assembly, Detail, PhysicalNode, Preference, Preparer, RowOrder,
 )
 from phantomdb.core.query.values.ordering import any_key, compared_by
 from phantomdb.core.tables.index_layout import IndexLayout
@@ -50,9 +50,10 @@ _Pairs = dict[plan.Expression, tuple[plan.Expression, plan.Expression]]
 
 def scan(preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expression],
          wanted: Preference | None) -> PhysicalNode:
-    """The cheapest scan. NotForRows: it reads the past."""
+    """The cheapest scan. NotForRows: see past.py."""
     if node.as_of is not None:
-        raise NotForRows
+        from phantomdb.core.query.rows import past
+        return past.scan(preparer, node, conditions, lambda present, own: scan(preparer, present, own, wanted))
     table_scan = _Scan(preparer, node, conditions, wanted)
     physical = table_scan.physical()
     for condition in conditions:

@@ -8,7 +8,6 @@
 """
 from __future__ import annotations
 
-import datetime
 from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -31,7 +30,6 @@ from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import BYTES
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
     import pyarrow as pa
 
     from phantomdb.core.query.fast.prepared import PreparedQueries
@@ -145,10 +143,10 @@ class TransactionSource:
 
     def _past(self, as_of: plan.Expression) -> RowTransaction:
         """The rows of an earlier moment, through a read-only transaction that ends with its last reader."""
-        from phantomdb.core._ext.storage.transaction import TransactionCore
+        from phantomdb.core.query.past import begin_at, past_timestamp
         from phantomdb.core.storage.timestamps import moment_of as database_moment
         timestamp = past_timestamp(self._value(as_of), self.rows.now, self.engine.store)
-        reader: Any = _Past(TransactionCore(self.engine.store.engine, False, timestamp, 1 << 20))
+        reader: Any = _Past(begin_at(self.engine.store, timestamp))
         moment = min(database_moment(timestamp), self.rows.now)          # decides which rows had expired
         return RowTransaction(reader, self.engine.tables.catalogs.as_of(timestamp), self.rows.layouts,
                               self.rows.sequences, lambda: moment)
@@ -207,36 +205,3 @@ class _Past:
     def __init__(self, core: Any) -> None:
         self.core = core
         self.snapshot_timestamp = core.snapshot_timestamp
-
-
-def past_timestamp(value: Any, now: datetime.datetime, store: LocalStore) -> int:
-    """moment_of(), for reading. ClockWasAhead."""
-    timestamp = moment_of(value, now)
-    if not isinstance(value, int) and not (isinstance(value, str) and value.strip().isdigit()):
-        store.check_moment(timestamp)
-    return timestamp
-
-
-def moment_of(value: Any, now: datetime.datetime) -> int:
-    """The commit timestamp for an AS OF SYSTEM TIME value: a timestamp, a moment, or a time ago ('-10s', an
-    interval)."""
-    from phantomdb.core.storage.timestamps import timestamp_of
-    from phantomdb.core.query.values import casts
-    from phantomdb.core.query.errors import InvalidParameterValue, QueryError
-    from phantomdb.core.values import INTERVAL, TEXT, TIMESTAMPTZ, Interval
-    if isinstance(value, str):
-        text = value.strip()
-        if text.isdigit():
-            return timestamp_of(int(text))
-        for type_ in (TIMESTAMPTZ, INTERVAL):
-            try:
-                value = casts.cast(text.lstrip("-") if type_ is INTERVAL else text, TEXT, type_, True)
-                break
-            except QueryError:
-                continue
-    if isinstance(value, Interval):
-        return timestamp_of(now - datetime.timedelta(days=abs(value.months) * 30 + abs(value.days),
-                                                     microseconds=abs(value.microseconds)))
-    if isinstance(value, (int, datetime.datetime)) and not isinstance(value, bool):
-        return timestamp_of(value)
-    raise InvalidParameterValue("AS OF SYSTEM TIME takes a timestamp, a moment, or a time ago such as '-10s'")

@@ -1,0 +1,48 @@
+"""AS OF SYSTEM TIME: which moment a value names, and a transaction that reads it."""
+from __future__ import annotations
+
+import datetime
+from typing import TYPE_CHECKING, Any
+
+from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core.query.errors import InvalidParameterValue, QueryError
+from phantomdb.core.query.values import casts
+from phantomdb.core.storage.timestamps import timestamp_of
+from phantomdb.core.values import INTERVAL, TEXT, TIMESTAMPTZ, Interval
+
+if TYPE_CHECKING:
+    from phantomdb.core.storage.store import LocalStore
+
+
+def begin_at(store: LocalStore, timestamp: int) -> TransactionCore:
+    """A transaction for reading, which ends with its last reference."""
+    return TransactionCore(store.engine, False, timestamp, 1 << 20)
+
+
+def past_timestamp(value: Any, now: datetime.datetime, store: LocalStore) -> int:
+    """moment_of(), for reading. ClockWasAhead."""
+    timestamp = moment_of(value, now)
+    if not isinstance(value, int) and not (isinstance(value, str) and value.strip().isdigit()):
+        store.check_moment(timestamp)
+    return timestamp
+
+
+def moment_of(value: Any, now: datetime.datetime) -> int:
+    """The commit timestamp for an AS OF SYSTEM TIME value: a timestamp, a moment, or a time ago ('-10s', an
+    interval)."""
+    if isinstance(value, str):
+        text = value.strip()
+        if text.isdigit():
+            return timestamp_of(int(text))
+        for type_ in (TIMESTAMPTZ, INTERVAL):
+            try:
+                value = casts.cast(text.lstrip("-") if type_ is INTERVAL else text, TEXT, type_, True)
+                break
+            except QueryError:
+                continue
+    if isinstance(value, Interval):
+        return timestamp_of(now - datetime.timedelta(days=abs(value.months) * 30 + abs(value.days),
+                                                     microseconds=abs(value.microseconds)))
+    if isinstance(value, (int, datetime.datetime)) and not isinstance(value, bool):
+        return timestamp_of(value)
+    raise InvalidParameterValue("AS OF SYSTEM TIME takes a timestamp, a moment, or a time ago such as '-10s'")

@@ -1,0 +1,58 @@
+"""Scans AS OF SYSTEM TIME in the row executor, so that a join finds past rows by key or index.
+
+A scan is planned with today's definition of its table. If a run finds that the table had another one at its moment, the
+vector executor takes over; so it does for rows that expire, which it judges by that moment's time.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core._ext.rows.past_reads import PastRows
+from phantomdb.core._ext.rows.row_operators import Operator, TooManyRows
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.query import plan
+from phantomdb.core.query.past import begin_at, past_timestamp
+from phantomdb.core.query.planning.facts import ROUTINE, SUBQUERY, facts
+from phantomdb.core.query.rows.parts import Assembly, NotForRows, PhysicalNode, Preparer
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transaction import TransactionCore
+
+
+def scan(preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expression],
+         present: Callable[[plan.Scan, Sequence[plan.Expression]], PhysicalNode]) -> PhysicalNode:
+    """`present` plans the same scan without a moment. NotForRows."""
+    table, moment, engine = preparer.catalog.get(node.table), node.as_of, preparer.engine
+    assert moment is not None
+    if not preparer.may_give_up or not isinstance(table, Table) or not _has_columns(table, node) or (
+            engine.tables.layouts.of(table).expiry is not None or facts(moment).columns
+            or facts(moment).traits & SUBQUERY):
+        raise NotForRows
+    # subqueries and functions read the present, so they must run above the past
+    above = [condition for condition in conditions if facts(condition).traits & (SUBQUERY | ROUTINE)]
+    below = present(replace(node, as_of=None), [condition for condition in conditions if condition not in above])
+
+    def make(assembly: Assembly) -> Operator:
+        assembly.needs_rows = True
+        value, context = assembly.expression(moment), assembly.context
+
+        def begin() -> TransactionCore:
+            timestamp = past_timestamp(value(()), context.rows.now, engine.store)
+            core = begin_at(engine.store, timestamp)
+            if engine.tables.catalogs.as_of(timestamp).get(table.id) != table:
+                raise TooManyRows
+            return core
+
+        return PastRows(assembly.operator(below), begin)
+
+    return preparer.filtered(PhysicalNode("As Of", make, below.columns, below.rows, below.cost, [below],
+                                          lambda: {"Moment": [moment]}, below.order, below.fixed), above)
+
+
+def _has_columns(table: Table, node: plan.Scan) -> bool:
+    """Whether the table still has the columns to which the scan was bound, with their types."""
+    types = {column.id: column.type for column in table.columns}
+    return all(item.source.stored in types if isinstance(item.source, plan.FieldSource) else
+               item.source == plan.ROW_KEY or types.get(item.source) == item.column.type for item in node.columns)
