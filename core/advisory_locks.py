@@ -114,6 +114,14 @@ class AdvisoryLocks:
             return any(not for_session or counts[False, False] or counts[True, False]
                        for holders in self._held.values() if (counts := holders.get(holder)) is not None)
 
+    def listed(self) -> list[tuple[Key, int, bool, bool]]:
+        """(key, holder, is it shared, is it granted), first of the locks that are held, then of those waited for."""
+        with self._mutex:
+            return [(key, holder, is_shared, True) for key, holders in self._held.items()
+                    for holder, counts in holders.items() if holder not in self.gone for is_shared in (False, True)
+                    if counts[is_shared, False] or counts[is_shared, True]] + [
+                (key, holder, is_shared, False) for holder, (key, is_shared, _) in self._waiting.items()]
+
     def close(self) -> None:
         """Ends all waits, and grants no lock any more."""
         with self._mutex:

@@ -136,6 +136,7 @@ class Database(Resource):
         session = session_methods.ProgramSession(self, name, user, role)
         if claims is not None:
             session.settings[CLAIMS] = claims_text(claims)
+            session.backend.is_user = True
         return session
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:

@@ -30,7 +30,8 @@ OPENING = {
 }
 STATEMENT = {
     "": "frontends",
-    "core": "advisory_locks bounded frontends pattern query tables values version",
+    "core.activity": "backends history",
+    "core": "activity advisory_locks bounded frontends pattern query tables values version",
     "core._ext": "rows text values",
     "core._ext.rows": "plan_runs row_collectors row_expressions row_operators row_reader statement_runs writes",
     "core._ext.text": "deep_calls sql_text",

@@ -77,6 +77,11 @@ class Granting:
         transactions.serve(messages.ADVISORY_UNLOCK, self._advisory_unlock)
         transactions.serve(messages.ADVISORY_UNLOCK_ALL, self._advisory_unlock_all)
 
+    def owners(self) -> dict[int, tuple[int, int]]:
+        """By the id() of each owner in the tables: its node, and its number there. Any thread may call this."""
+        return {id(owner): (node, number) for node, session in self._sessions.copy().items()
+                for number, owner in session.owners.copy().items()}
+
     # ---------------------------------------------------------------- sessions
 
     async def _open(self, node: int, number: int) -> int:

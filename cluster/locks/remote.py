@@ -17,6 +17,7 @@ from phantomdb.core import stopping
 from phantomdb.core.advisory_locks import AdvisoryLocks, Key
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.term import Term
+from phantomdb.core.storage.transactions import LockHolder
 
 if TYPE_CHECKING:
     from phantomdb.cluster.replica import LocalReplica
@@ -105,7 +106,7 @@ class RemoteTerm(Term):
         self._transactions, self.leader, self.number, self.session = transactions, leader, number, session
         self._loop = threading.get_ident()
         self._trusted_until = asked_s + TRUSTED_S
-        self.locks = _RowLocks(self)
+        self.locks = self._rows = _RowLocks(self)
         self._parts[AdvisoryLocks] = _AdvisoryLocks(self)
 
     def require(self) -> None:
@@ -115,6 +116,10 @@ class RemoteTerm(Term):
 
     def catch_up(self) -> None:
         self._transactions.catch_up()
+
+    def pids(self) -> dict[int, int]:
+        """The sessions of the transactions that hold or wait for locks, by the numbers that the leader knows."""
+        return {number: owner.pid for owner, number in self._rows.numbered() if isinstance(owner, LockHolder)}
 
     def tell(self, method: Method[Q, bool], request: Q, call: _Call | None = None) -> None:
         """Never waits. If the request is lost, so is the term."""
@@ -176,7 +181,11 @@ class _RowLocks:
         self._term = term
         self._numbers = itertools.count(-1, -1)              # holders of advisory locks have the positive ones
         self._owners: dict[LockOwner, int] = {}
+        self._waiting: dict[LockOwner, int] = {}             # only for their turn
         self._known: set[LockOwner] = set()                  # those with keys that others may ask for without waiting
+
+    def numbered(self) -> list[tuple[LockOwner, int]]:
+        return list((self._owners | self._waiting).items())
 
     def _request(self, owner: LockOwner, key: bytes, timeout_s: float, *, keeps: bool = True) -> Lock:
         number = self._owners.get(owner) or next(self._numbers)
@@ -192,7 +201,12 @@ class _RowLocks:
         self._term.tell(messages.LOCK, self._request(owner, key, 0.0))
 
     def wait_for(self, owner: LockOwner, key: bytes, timeout_s: float) -> None:
-        self._term.ask(messages.LOCK, self._request(owner, key, timeout_s, keeps=False), stopping.check)
+        request = self._request(owner, key, timeout_s, keeps=False)
+        self._waiting[owner] = request.owner
+        try:
+            self._term.ask(messages.LOCK, request, stopping.check)
+        finally:
+            self._waiting.pop(owner, None)
 
     def release_all(self, owner: LockOwner) -> None:
         if number := self._owners.pop(owner, 0):

@@ -89,7 +89,7 @@ class Configuration(Protocol):
         """Changes a setting and returns its new value. UndefinedObject, InvalidParameterValue, FeatureNotSupported."""
 
     def listed(self, table: str) -> Iterable[Mapping[str, object]]:
-        """The rows of pg_cursors, pg_prepared_statements or pg_stat_activity."""
+        """The rows of pg_cursors or pg_prepared_statements."""
 
     def resolved(self, owner: CatalogObject, expression: str | None = None) -> str:
         """The text of a view's query, or an expression of `owner`, with names that the present search path finds."""
@@ -119,7 +119,7 @@ class StatementContext:
     catalog: object | None = None                                            # a Catalog, for functions/catalog.py
     measure: Callable[[Any], tuple[float, float]] | None = None              # estimates (rows, row bytes) of a Table
     cancellation: Cancellation | None = None
-    caller: tuple[Any, Any] | None = None                                    # session and rows, for backends.py
+    caller: tuple[Any, Any] | None = None                                    # session and rows, for core/activity/
 
     def check(self) -> None:
         """Long-running code calls this every so many rows. StatementCancelled, StatementTimeout."""

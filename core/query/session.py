@@ -9,7 +9,8 @@ executors.
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import cache, partial
 from importlib import import_module
@@ -18,6 +19,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.activity.backends import code_of
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.query import context as statement_context
 from phantomdb.core.query import plan
@@ -206,6 +208,7 @@ class Session(SessionState):
 
     def check_deferred(self) -> None:
         """Checks deferred constraints before a joined transaction commits. IntegrityViolation."""
+        self.backend.require_alive()
         if self.rows is not None:
             self._check_deferred(self.rows)
             if self._temporary.are_used:                     # this session ends with the transaction
@@ -220,6 +223,7 @@ class Session(SessionState):
 
     def _start(self, transaction: KeyTransaction) -> None:
         self._transaction, self._owns_transaction = transaction, True
+        transaction.holder.pid, self.backend.transaction_started_s = self.backend.number, time.time()
         self.rows = self._all_rows_of(transaction)
         self._stored_version = self.rows.catalog.stored_version
         self.is_failed = False
@@ -237,6 +241,7 @@ class Session(SessionState):
         later, self._later = self._later, []
         is_committed = False
         try:
+            self.backend.require_alive()
             self._check_deferred(rows)
             if self._temporary.at_commit and transaction.core.write_count:
                 self._end_temporary(rows)
@@ -244,8 +249,9 @@ class Session(SessionState):
                 self.commits.take(transaction, is_all=False)
             transaction.commit()
             is_committed = True
-        except BaseException:
+        except BaseException as error:
             transaction.rollback()
+            self.backend.note_failure(self, "sql", "COMMIT", code_of(error))
             raise
         finally:
             self._end(is_committed)
@@ -440,7 +446,7 @@ class Session(SessionState):
             # A single statement that is retried after each conflict satisfies "read committed" at either level.
             transaction = self._database.transaction(
                 isolation="serializable" if self.default_isolation == "serializable" else "snapshot")
-            rows = self._all_rows_of(transaction)
+            rows, transaction.holder.pid = self._all_rows_of(transaction), self.backend.number
             self._later.clear()
             self._is_alone = self.is_enclosed = True
             is_committed = False
@@ -484,7 +490,7 @@ class Session(SessionState):
             search_path=self.search_path, configuration=self._configuration(), sequences=SessionSequences(self, rows),
             locks=SessionLocks(self, rows), routines=SessionRoutines(self, rows), catalog=rows.catalog,
             cancellation=self.cancellation, measure=self.engine.figures.size_of, caller=(self, rows),
-            process_id=0 if self.backend is None else self.backend.number))
+            process_id=self.backend.number))
 
     def execute(self, statement: plan.Statement, parameters: Sequence[Any] = (), tag: str = "",
                 used: Iterable[int] = (), version: int | None = None) -> Result:
@@ -541,6 +547,12 @@ class Session(SessionState):
 
         return self.run(work)
 
+    def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
+        """The rows of "sessions", "locks" or "statements" that the session's role may see."""
+        from phantomdb.core.activity.views import Viewer
+        viewer = Viewer(self, catalog)
+        return {"sessions": viewer.activity, "locks": viewer.locks, "statements": viewer.statements}[name]()
+
     def interrupt(self) -> None:
         """Ends the running statement with StatementCancelled at its next check. Any thread may call this. A statement
         that is a single read or write (fast/statements.py) runs to its end."""
@@ -595,6 +607,8 @@ class Session(SessionState):
         if (unsaved := self.unsaved(rows, catalog)) is not None:
             self.require(least, "change definitions")
             self.engine.tables.catalogs.change(rows.transaction, unsaved)
+            if self.backend.statement is not None:
+                self.backend.statement.changes_definitions = True
         if self._temporary.are_used or self._temporary.schema(catalog) is not None:
             mark(rows, self._temporary.inside(rows.catalog), self._temporary.inside(catalog))
             self._temporary.are_used = True
@@ -644,6 +658,7 @@ class Session(SessionState):
         self.release_locks()
         with suppress(PhantomError):                         # on failure, the next open drops them
             self.discard_temporary()
+        self.backend.close()
 
 
 @cache

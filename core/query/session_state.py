@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Literal, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core.activity.backends import Backend
 from phantomdb.core.advisory_locks import AdvisoryHolder
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.errors import RetryableConflict
@@ -21,7 +22,6 @@ if TYPE_CHECKING:
     from phantomdb.core.access.rights import Rights
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.backends import Backend
     from phantomdb.core.query.cancellation import Cancellation
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.tables.fields import KnownFields
@@ -108,7 +108,7 @@ class SessionState:
         self.only_executor: ExecutorName | None = None       # None: whichever fits
         self.is_read_only = False
         self.channels: frozenset[str] = frozenset()          # of LISTEN
-        self.backend: Backend | None = None                  # of a server that can tell its client things unasked
+        self.backend = Backend(self)
         self.cancellation: Cancellation | None = None        # of the statement that runs
         self.within: Cancellation | None = None              # of the request that the statements belong to
         self.notices: list[str] = []                         # since the frontend has last cleared them
@@ -249,7 +249,7 @@ class SessionState:
     def take_identity(self, other: SessionState) -> None:
         """Makes a new session see what `other` sees."""
         self.login, self.is_in_definer, self.settings = other.login, other.is_in_definer, dict(other.settings)
-        self._search_path = other.search_path
+        self._search_path, self.backend.is_user = other.search_path, other.backend.is_user
         self.note_role()
 
     # ---------------------------------------------------------------- settings
@@ -332,6 +332,13 @@ class SessionState:
         """Releases the advisory locks taken for the transaction, or those for the session; None: both."""
         if (locks := self.advisory_holder.locks) is not None:
             locks.release_all(self.advisory_holder.number, are_local=are_local)
+
+    def abandon(self) -> None:
+        """Undoes the open transaction and releases all locks. Whoever began the transaction learns of it from the next
+        statement or the commit, so that nothing meant for it runs outside."""
+        if self._transaction is not None:
+            self._transaction.rollback()
+        self.release_locks()
 
     def note_lock(self, rows: RowTransaction, key: Hashable) -> None:
         """Called when a statement has taken a lock for its transaction. At "read committed" an enclosed routine must

@@ -145,6 +145,11 @@ class LockTable:
             lock = self._locks.get(key)
             return lock.owner if lock is not None else None
 
+    def listed(self) -> list[tuple[bytes, list[LockOwner]]]:
+        """Each key with its holder, and then those who wait for it."""
+        with self._mutex:
+            return [(key, [lock.owner, *(waiter.owner for waiter in lock.queue)]) for key, lock in self._locks.items()]
+
     def holds_any(self, owner: LockOwner) -> bool:
         return owner in self._held
 

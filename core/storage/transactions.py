@@ -36,6 +36,7 @@ X = TypeVar("X", bound="KeyTransaction")
 set_closed_error(TransactionClosed)
 
 LOCK_TIMEOUT_S = 10.0
+END_OF = b"the end of transaction "
 HOLD_MAX_S = 1.0                     # a function that runs longer does not lock its reads when retried
 FIRST_PAUSE_S = 0.0005               # of run(): doubles at each conflict, with full jitter
 LONGEST_PAUSE_S = 0.1
@@ -45,7 +46,7 @@ _numbers = itertools.count(1 + int.from_bytes(os.urandom(7)))
 
 def _end_of(number: int) -> bytes:
     """The key that a transaction at "read committed" locks until it ends, so that others can wait for that."""
-    return b"the end of transaction %d" % number
+    return END_OF + b"%d" % number
 
 
 @dataclass(slots=True, eq=False)
@@ -54,6 +55,7 @@ class LockHolder:
     and keyspace: so an abandoned transaction ends at once, and not when the garbage collector runs."""
 
     age: int
+    pid: int = 0                                         # of its session, if it has one
 
 
 class TransactionKeyValue(Resource, TransactionKeySpace):
@@ -188,6 +190,10 @@ class KeyTransaction(Resource):
     def age(self) -> int:
         """Rank among the transactions that wait for locks: a smaller number is older."""
         return self._holder.age
+
+    @property
+    def holder(self) -> LockHolder:
+        return self._holder
 
     @property
     def is_open(self) -> bool:

@@ -8,9 +8,10 @@ the call runs again. All threads may share a collection.
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Protocol
+from functools import partial, wraps
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar, cast
 
 from bson import ObjectId
 from pymongo.errors import InvalidOperation
@@ -54,6 +55,8 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.transactions import Transaction
 
+P = ParamSpec("P")
+T = TypeVar("T")
 FIRST_BATCH = 101                        # documents, as MongoDB has it
 MANY = 100                               # documents, for which insert_many() creates the collection beforehand
 
@@ -67,6 +70,17 @@ class CollectionOwner(Protocol):
     def create_collection(self, name: str, **options: Any) -> Collection: ...
     def list_collections(self, session: Transaction | None, filter: Mapping[str, Any]) -> Iterator[Document]: ...
     def _core_session(self, transaction: Transaction | None) -> Session: ...
+
+
+def _statement(method: Callable[Concatenate[Collection, P], T]) -> Callable[Concatenate[Collection, P], T]:
+    """For a method that may take long: its call is shown, counted and logged, and can be cancelled."""
+    @wraps(method)
+    def run(self: Collection, /, *arguments: P.args, **named: P.kwargs) -> T:
+        core = self._runner.session(cast("Transaction | None", named.get("session")))
+        return core.backend.run(core, "documents", f"{self.name}.{method.__name__}", partial(
+            method, self, *arguments, **named))
+
+    return run
 
 
 class Collection:
@@ -141,6 +155,7 @@ class Collection:
         with self.find(wanted, *arguments, **named).limit(-1) as cursor:
             return next(cursor, None)
 
+    @_statement
     def count_documents(self, filter: FilterArgument, session: Transaction | None = None, comment: Any = None, *,
                         skip: int = 0, limit: int = 0, hint: Any = None, collation: Any = None,
                         maxTimeMS: int | None = None) -> int:                    # noqa: N803
@@ -164,6 +179,7 @@ class Collection:
         count = 0 if table is None else row_count(core.engine, table)
         return count if count > FEW_ROWS else self.count_documents({}, maxTimeMS=maxTimeMS)
 
+    @_statement
     def distinct(self, key: str, filter: FilterArgument | None = None, session: Transaction | None = None,
                  comment: Any = None, hint: Any = None, collation: Any = None) -> list[Any]:
         """The distinct values of a field. Each element of an array is a value."""
@@ -183,6 +199,7 @@ class Collection:
                         by_key.setdefault(order_key(value if compared is None else compared.with_keys(value)), value)
         return [by_key[order] for order in sorted(by_key)]
 
+    @_statement
     def aggregate(self, pipeline: Pipeline, session: Transaction | None = None, let: Mapping[str, Any] | None = None,
                   comment: Any = None, *, hint: Any = None, collation: Any = None,
                   maxTimeMS: int | None = None, **others: Any) -> CommandCursor:             # noqa: N803
@@ -261,6 +278,7 @@ class Collection:
             filter, update, upsert=upsert, array_filters=array_filters, let=let, sort=sort, hint=hint,
             collation=collation, validates=not bypass_document_validation))
 
+    @_statement
     def update_many(self, filter: FilterArgument, update: Any, upsert: bool = False,
                     array_filters: Sequence[Mapping[str, Any]] | None = None,
                     bypass_document_validation: bool | None = None, collation: Any = None, hint: Any = None,
@@ -325,6 +343,7 @@ class Collection:
         outcome = self._runner.write(session, operation.run, creates=operation.creates)
         return None if outcome is None else outcome.document
 
+    @_statement
     def bulk_write(self, requests: Sequence[Any], ordered: bool = True, bypass_document_validation: bool | None = None,
                    session: Transaction | None = None, comment: Any = None, let: Mapping[str, Any] | None = None
                    ) -> BulkWriteResult:
@@ -349,6 +368,7 @@ class Collection:
             return DeleteResult({"n": counts[1], "ok": 1.0}, True)
         return self._delete(session, Delete(filter, let=let, hint=hint, collation=collation))
 
+    @_statement
     def delete_many(self, filter: FilterArgument, collation: Any = None, hint: Any = None,
                     session: Transaction | None = None, let: Mapping[str, Any] | None = None, comment: Any = None
                     ) -> DeleteResult:
@@ -365,6 +385,7 @@ class Collection:
         expireAfterSeconds."""
         return self.create_indexes([IndexModel(keys, **options)], session)[0]
 
+    @_statement
     def create_indexes(self, indexes: Sequence[IndexModel], session: Transaction | None = None, comment: Any = None,
                        **others: Any) -> list[str]:
         """Creates indexes and returns their names. Writers need not wait for that. DuplicateKeyError: documents have
@@ -388,6 +409,7 @@ class Collection:
         except UniqueViolation as error:
             raise DuplicateKey(f"E11000 duplicate key error collection: {self.name}: {error}") from error
 
+    @_statement
     def drop_index(self, index_or_name: Any, session: Transaction | None = None, comment: Any = None, **others: Any
                    ) -> None:
         """Drops an index, given its name or keys. OperationFailure: there is none."""
@@ -435,6 +457,7 @@ class Collection:
             return dict(description["options"])
         return {}
 
+    @_statement
     def rename(self, new_name: str, session: Transaction | None = None, comment: Any = None, *,
                dropTarget: bool = False) -> dict[str, Any]:                      # noqa: N803
         """Renames the collection. OperationFailure: it does not exist, or the name is taken."""
@@ -453,6 +476,7 @@ class Collection:
             raise NamespaceNotFound(f"Source collection {self.full_name} does not exist")
         return {"ok": 1.0}
 
+    @_statement
     def drop(self, session: Transaction | None = None, comment: Any = None, encrypted_fields: Any = None) -> None:
         """Drops the collection; has no effect if it does not exist."""
         self._runner.define(session, lambda core, rows, table: core.define(

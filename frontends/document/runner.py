@@ -144,7 +144,7 @@ class CollectionRunner:
             core.engine.figures.note(table.id, documents.changed_count)
             return result
 
-        return core.run(run)
+        return core.backend.run(core, "documents", f"{self.name}.write", core.run, run)
 
     def define(self, transaction: Transaction | None, work: Callable[[Session, RowTransaction, Table], T], *,
                creates: bool = False) -> T | None:
@@ -157,7 +157,7 @@ class CollectionRunner:
                 table = create(core, rows, self.name)
             return None if table is None else work(core, rows, table)
 
-        return core.run(run)
+        return core.backend.run(core, "documents", f"{self.name}.define", core.run, run)
 
     # ---------------------------------------------------------------- the fast path
 
@@ -165,8 +165,8 @@ class CollectionRunner:
         """Creates the collection before the first of many documents, so that they can take the fast path."""
         if find(core, core.catalog, self.name) is None:
             with without_receipt(core):
-                core.run(lambda rows: table_in(core, rows, self.name) or create(
-                    core, rows, self.name, least=Role.WRITER))
+                core.backend.run(core, "documents", f"{self.name}.define", core.run, lambda rows: table_in(
+                    core, rows, self.name) or create(core, rows, self.name, least=Role.WRITER))
         with self.read():
             pass
 

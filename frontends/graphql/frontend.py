@@ -37,6 +37,7 @@ from phantomdb.frontends.graphql.schema import Schema
 from phantomdb.frontends.graphql.stored import digest_of
 
 if TYPE_CHECKING:
+    from phantomdb.core.activity.history import Statement
     from phantomdb.core.query.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
@@ -107,6 +108,8 @@ class GraphqlSession:
         self.limits = Limits()
         self._cache = session.engine.shared(GraphqlCache, session.engine)
         self.stored = self._cache.stored
+        self._text: str | None = None                        # of the operation that runs
+        self._statement: Statement | None = None
         self._lifts = session.engine.shortcuts.are_on
 
     @property
@@ -156,6 +159,26 @@ class GraphqlSession:
               ) -> GraphqlResult | GraphqlSubscription:
         """Runs an operation as execute() does, or begins a subscription, which has a session of its own. Refuses
         mutations if `may_change` is false."""
+        session, backend = self.session, self.session.backend
+        if backend.statement is not None:
+            return self._begin(text, variables, operation_name, extensions, may_change)
+        self._text = shown = text if isinstance(text, str) else operation_name or "(a persisted operation)"
+        code = "interrupted"
+        try:
+            result = self._begin(text, variables, operation_name, extensions, may_change)
+            errors = result.errors if isinstance(result, GraphqlResult) else None
+            code = str(errors[0].get("extensions", {}).get("code", "error")) if errors else ""
+            return result
+        finally:
+            self._text = None
+            if (statement := self._statement) is not None:
+                self._statement, statement.error = None, code
+                backend.finish(session, statement)
+            elif code:
+                backend.note_failure(session, "graphql", shown, code)
+
+    def _begin(self, text: str | None, variables: Mapping[str, Any] | None, operation_name: str | None,
+               extensions: Mapping[str, Any] | None, may_change: bool) -> GraphqlResult | GraphqlSubscription:
         is_new = False
         while True:
             try:
@@ -244,6 +267,8 @@ class GraphqlSession:
         session, fields = self.session, request.compiled.fields
         if not operation.is_mutation and (fetched := self._fetch_alone(cached, request)) is not None:
             return use(fetched)
+        if self._text is not None and self._statement is None:               # only now: the fast path is not shown
+            self._statement = session.backend.begin(session, "graphql", self._text)
 
         def work(rows: RowTransaction) -> T:
             if session.permanent_catalog(rows).version != cached.schema.catalog.version:

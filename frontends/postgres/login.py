@@ -114,7 +114,6 @@ class Login:
             raise FeatureNotSupported("PostgreSQL's replication; phantomdb backup copies a database")
         backend = Backend(self._host, self._output, session,
                           _DEFAULTS | settings_in(options.pop("options", "")) | options)
-        assert session.backend is not None
         self._number, secret = INT32.pack(session.backend.number), secrets.token_bytes(4)
         _cancellable[self._number] = secret, self._host.interrupt
         self._output.put(message(b"K", self._number + secret))

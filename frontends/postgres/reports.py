@@ -51,8 +51,7 @@ class Reports:
     @property
     def _listener(self) -> Listener | None:
         """None also inside a transaction, where a client gets no notifications."""
-        backend = self._session.backend
-        return None if backend is None or self._session.in_transaction else backend.listener
+        return None if self._session.in_transaction else self._session.backend.listener
 
     @property
     def has_notifications(self) -> bool:

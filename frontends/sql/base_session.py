@@ -52,6 +52,7 @@ class BaseSqlSession(ABC):
         self.prepared: dict[str, PreparedStatement] = self.configuration.prepared
         self.notices = session.notices                       # of the last execute()
         self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
+        self._sent = ""                                      # the text whose constants have just been lifted
         self._scope: Any = None                              # of the session when _fast was chosen
         self._fast: FastStatements = Bounded(0)
 
@@ -92,7 +93,8 @@ class BaseSqlSession(ABC):
                 result = self.session.execute(bound.statement, values, bound.tag, bound.used, bound.version)
                 return use(_with_rows(result))
 
-            return self.bound(statement, parameters, work)
+            return self.session.backend.run(self.session, "sql", self._sent or statement.text, self.bound, statement,
+                                            parameters, work)
         return use(_with_rows(self.run(statement, parameters)))
 
     def _learn(self, key: tuple[Any, ...] | None, bound: BoundStatement, parameters: Parameters) -> None:

@@ -108,12 +108,26 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return None
         parameters = [constants[index] for index in template.free]
         general = template.text(text, constants)
+        before, self._sent = self._sent, text
         try:
             return run(general, parameters)
         except QueryError as error:
             if error.position is not None:
                 error.position = template.original_position(text, general, error.position)
             raise
+        finally:
+            self._sent = before
+
+    def _statements(self, text: str, parameters: Parameters) -> Sequence[parse.Statement]:
+        try:
+            statements = self._plans.statements(text, parameters)
+            if len(statements) > 1 and not parameters:
+                for statement in statements:
+                    statement.require_syntax()               # a syntax error in one keeps all from running
+        except QueryError as error:
+            self.session.backend.note_failure(self.session, "sql", text, error.code)
+            raise
+        return statements
 
     def _listed(self, text: str) -> LongLists | None:
         """None: it has no long lists, or is of a kind that takes no parameters."""
@@ -141,15 +155,13 @@ class SqlSession(KnownTexts, BaseSqlSession):
         parameters = own_values(parameters)
         self.configuration.text = text
         key = None if self.session.only_executor else fast_key(text, parameters)
-        statements = self._plans.statements(text, parameters)
+        statements = self._statements(text, parameters)
         if len(statements) == 1:
             if (listed := with_parameter_lists(statements[0], parameters)) is not None:
                 return self.run(*listed)
             return self.run(statements[0], parameters, key)
         if parameters:
             raise SyntaxFailure("parameters go with one statement at a time")
-        for statement in statements:
-            statement.require_syntax()                       # a syntax error in one keeps all from running
         from phantomdb.frontends.sql import texts
         return texts.run(self, statements)
 
@@ -168,6 +180,9 @@ class SqlSession(KnownTexts, BaseSqlSession):
         if isinstance(fast, FastChange) and (
                 changed := fast.run_many(self.session, rows)) is not None:                 # type: ignore[arg-type]
             return changed
+        return self.session.backend.run(self.session, "sql", text, self._execute_many, statements[0], rows, key)
+
+    def _execute_many(self, statement: parse.Statement, rows: Sequence[Parameters], key: tuple[Any, ...] | None) -> int:
         if (typical := representative(rows)) is None:
             rows = [own_values(row) for row in rows]
             typical = representative(rows)
@@ -178,12 +193,12 @@ class SqlSession(KnownTexts, BaseSqlSession):
                 return self.session.execute_many(bound.statement, [parameter_values(bound.keys, row) for row in rows],
                                                  bound.version)
 
-            return self.bound(statements[0], typical, work)
+            return self.bound(statement, typical, work)
         is_alone = not self.session.in_transaction
         if is_alone:
             self.session.begin()
         try:
-            count = sum(max(0, self.run(statements[0], row).row_count) for row in rows)
+            count = sum(max(0, self.run(statement, row).row_count) for row in rows)
             if is_alone:
                 self.session.commit()
         except BaseException:
@@ -212,6 +227,12 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
     def run(self, statement: parse.Statement, parameters: Parameters = (), key: tuple[Any, ...] | None = None
             ) -> Result:
+        session = self.session
+        if session.backend.statement is not None:
+            return self._run(statement, parameters, key)
+        return session.backend.run(session, "sql", self._sent or statement.text, self._run, statement, parameters, key)
+
+    def _run(self, statement: parse.Statement, parameters: Parameters, key: tuple[Any, ...] | None) -> Result:
         try:
             kind = statement.kind
             if statement.word in DEFINITIONS or statement.is_select_into:
@@ -257,7 +278,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         return self._run_with(text, parameters, use)
 
     def _run_with(self, text: str, parameters: Parameters, use: Callable[[RowStream], T]) -> T:
-        statements = self._plans.statements(text, parameters)
+        statements = self._statements(text, parameters)
         if len(statements) == 1:
             statement, values = with_parameter_lists(statements[0], parameters) or (statements[0], parameters)
             if statement.kind == "SelectStmt":

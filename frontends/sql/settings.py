@@ -422,9 +422,6 @@ class SessionConfiguration:
 
     def listed(self, table: str) -> list[dict[str, object]]:
         from phantomdb.core.catalog.system.types import type_row
-        if table == "pg_stat_activity":
-            from phantomdb.core.query.backends import activity
-            return activity(self._session)
         if table == "pg_cursors":
             return [{"name": name, **cursor.listed()} for name, cursor in self._session.cursors.items()
                     if hasattr(cursor, "listed")]

@@ -182,7 +182,7 @@ class Statements:
     # ---------------------------------------------------------------- running
 
     def forget_text(self) -> None:
-        """Called before a shortcut runs, which does not note its text for pg_stat_activity."""
+        """Called before a shortcut runs, which does not note its text for current_query()."""
         self._sql.configuration.text = ""
 
     def run_text(self, text: str, statement: Statement) -> Result:

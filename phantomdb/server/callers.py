@@ -16,6 +16,7 @@ import asyncio
 import ipaddress
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
+from contextvars import ContextVar
 from importlib.util import find_spec
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from phantomdb.server.options import ServerOptions
     from phantomdb.server.users.tokens import Tokens
 
+ADDRESS: ContextVar[str] = ContextVar("address", default="")         # of the client, in its request's task
 _NO_KEY = "this server requires a key: Authorization: Bearer KEY"
 _NO_TOKEN = "this server requires a token or a key: Authorization: Bearer TOKEN"
 

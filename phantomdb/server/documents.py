@@ -174,7 +174,8 @@ def _documents(collection: str, method: str, arguments: dict[str, Any], session:
     cursor: Iterable[Any] = call_method(session, collection, method, arguments)
     documents = iter(cursor)
     try:
-        number, ahead = 1, _fetch(documents, 1)
+        number, ahead = 1, _fetch(documents, 1) if method != "find" else session.backend.run(
+            session, "documents", f"{collection}.find", _fetch, documents, 1)
         while True:
             text, _, ahead = pages.fill(partial(_fetch, documents), ahead, encode)
             page = msgspec.json.encode({"documents": text, **pages.after(number, bool(ahead))})

@@ -22,6 +22,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.protocol.errors import Overloaded
 from phantomdb.server import failures
 from phantomdb.server.admission.authentication import Caller
+from phantomdb.server.callers import ADDRESS
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service
@@ -47,6 +48,7 @@ class Guard:
         started, status = time.perf_counter(), 0
         caller = await self._service.callers.of(self._address(scope, headers), headers)
         scope.setdefault("state", {})["caller"] = caller
+        ADDRESS.set(client[0] if client else "")
         if scope["type"] != "http":
             await self._app(scope, receive, send)
             return

@@ -14,6 +14,7 @@ from __future__ import annotations
 import fcntl
 import hashlib
 import hmac
+import logging
 import os
 import re
 import secrets
@@ -151,7 +152,7 @@ class KeyRing:
         self._file = file
         self._state: tuple[int, ...] | None = None           # of the file when it was read
         self._reported: tuple[int, ...] | None = None        # the state at the last call of have_changed()
-        self._has_existed = False
+        self._has_existed = self._was_read = False
         self._keys: dict[str, Key] = {}
         self._digests: dict[Key, bytes] = {}                 # of the whole text of each verified key
 
@@ -183,9 +184,12 @@ class KeyRing:
         except OSError as error:                             # there may be keys, so this must not open the server
             raise _unreadable(self._file, error) from None
         if state != self._state:
-            self._keys = {key.id: key for key in read(self._file)}
+            before, self._keys = self._keys, {key.id: key for key in read(self._file)}
+            if self._was_read:
+                _log_changes(set(before.values()), set(self._keys.values()))
             self._digests = {key: digest for key, digest in self._digests.items() if self._keys.get(key.id) == key}
             self._state = state
+        self._was_read = True
 
     def has(self, key: Key) -> bool:
         """Whether the key still exists."""
@@ -220,6 +224,12 @@ class KeyRing:
     def remember(self, text: str, key: Key) -> None:
         if self._keys.get(key.id) == key:                    # not if it was removed while it was checked
             self._digests[key] = _digest(text)
+
+
+def _log_changes(before: set[Key], after: set[Key]) -> None:
+    for event, keys in (("key removed", before - after), ("key added", after - before)):
+        for key in keys:
+            logging.getLogger("phantomdb.server").info(event, extra={"facts": {"name": key.name, "role": key.role}})
 
 
 def _digest(text: str) -> bytes:

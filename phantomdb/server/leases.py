@@ -15,6 +15,7 @@ from starlette.requests import Request
 
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import PhantomError
+from phantomdb.server.callers import ADDRESS
 from phantomdb.server.failures import NotFound, RequestError
 from phantomdb.server.node.receipts import TokenReceipt
 
@@ -79,6 +80,7 @@ class Leases:
         lease = Lease(caller, session, duration_s, place, watches.close, token, receipt, term)
         watches.callback(self._callers.watch(caller, lambda: self._revoke(lease)))
         watches.callback(term.watch(lose))
+        session.backend.connect("http", ADDRESS.get(), lambda _: lose())
         self._leases[token] = lease
         self._begin(lease)
         return lease

@@ -3,8 +3,8 @@
     {"time": "2026-01-31T12:00:00.123Z", "level": "info", "event": "request", "route": "/sql", "status": 200, ...}
     13:00:00 POST /sql 200 0.4 ms
 
-The code that logs adds `facts`. They never include statements or parameters. Of an unexpected error only the class and
-the traceback are logged, since its message may quote data.
+The code that logs adds `facts`. They never include parameters, nor the constants of a statement. Of an unexpected error
+only the class and the traceback are logged, since its message may quote data.
 """
 from __future__ import annotations
 

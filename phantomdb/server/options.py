@@ -62,6 +62,8 @@ class ServerOptions(Declared):
     transaction_lease_s_max: float = number(
         3600.0, 0.1, _DAY_S, "seconds", "the longest lease that a transaction may ask for")
 
+    slow_statement_s: float = number(1.0, 0.0, _DAY_S, "seconds", "a statement that takes so long is logged")
+
     lease_reads: bool = flag(
         True, "whether a cluster's leader trusts its clock when it answers reads; turn it off on machines that suspend")
 

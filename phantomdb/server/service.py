@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from starlette.requests import HTTPConnection, Request
 
+from phantomdb.core.activity.backends import Backends
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.query import context
 from phantomdb.core.query.cancellation import Cancellation
@@ -32,7 +33,7 @@ from phantomdb.core.stopping import thread
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.quotas import Capacity, Place, Quota
 from phantomdb.server.admission.turns import Turn
-from phantomdb.server.callers import Callers
+from phantomdb.server.callers import ADDRESS, Callers
 from phantomdb.server.cluster.request_term import in_term
 from phantomdb.server.failures import Forbidden
 from phantomdb.server.leases import Lease, Leases
@@ -74,6 +75,7 @@ class Service:
     def __init__(self, database: Database, admission: Admission, home: Home | None = None) -> None:
         self.database, self.admission = database, admission
         self.options, self.limits = admission.options, admission.http
+        database.queries.shared(Backends).history.slow_s = self.options.slow_statement_s
         self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-request")
         self.callers = Callers(admission, self.pool)
         self._allowances = Allowances(self.options)
@@ -255,7 +257,7 @@ class RequestSession:
 
     def __init__(self, service: Service, caller: Caller, lease: Lease | None, cancellation: Cancellation) -> None:
         self._service, self._caller, self._lease = service, caller, lease
-        self._cancellation = cancellation
+        self._cancellation, self._address = cancellation, ADDRESS.get()
         self._max_staleness_s, self._term = MAX_STALENESS_S.get(), TERM.get()        # read in the request's task
         if lease is not None:
             service.leases.take(lease)
@@ -271,6 +273,7 @@ class RequestSession:
         session = lease.session if lease is not None else self._service.database.session(
             user=caller.name, role=caller.role, claims=None if caller.user is None else caller.user.claims)
         session.within = self._cancellation
+        session.backend.protocol, session.backend.address = "http", self._address
         try:
             # for reads outside a statement, such as a document cursor's
             with (in_term(self._term, session, self._cancellation),

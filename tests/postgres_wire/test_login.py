@@ -180,9 +180,9 @@ def test_a_user_ends_only_sessions_of_its_own(db: phantomdb.Database, tmp_path: 
         with pytest.raises(psycopg.errors.InsufficientPrivilege):
             reader.execute(text, number)
         writer.execute("BEGIN; SELECT pg_advisory_lock(1)")
-        states = "SELECT usename, state, query <> '' FROM pg_stat_activity ORDER BY 1"
-        assert reader.execute(states).fetchall() == [("admin", None, None), ("reader", "active", True),
-                                                     ("writer", None, None)]
+        states = "SELECT usename, state, query LIKE '<%' FROM pg_stat_activity ORDER BY 1"
+        assert reader.execute(states).fetchall() == [("admin", None, True), ("reader", "active", False),
+                                                     ("writer", None, True)]
         assert admin.execute(states).fetchall()[1:] == [("reader", "idle", False),
                                                         ("writer", "idle in transaction", False)]
         assert admin.execute(text, number).fetchall() == [(True,)]

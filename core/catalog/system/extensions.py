@@ -14,6 +14,7 @@ EXTENSIONS = {
     "plpgsql": Extension("1.0", "PL/pgSQL procedural language"),
     "pgcrypto": Extension("1.3", "cryptographic functions",
                           ("crypt", "digest", "gen_random_bytes", "gen_salt", "hmac")),
+    "pg_stat_statements": Extension("1.10", "track execution statistics of statements"),
     "uuid-ossp": Extension("1.1", "generate universally unique identifiers (UUIDs)", ("uuid_generate_v4",)),
     "btree_gin": Extension("1.3", "support for indexing common datatypes in GIN"),
     "btree_gist": Extension("1.7", "support for indexing common datatypes in GiST")}

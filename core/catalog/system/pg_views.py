@@ -77,11 +77,25 @@ table("pg_catalog.pg_cursors", """name text, statement text, is_holdable bool, i
 table("pg_catalog.pg_prepared_statements", """name text, statement text, prepare_time timestamptz, parameter_types
     regtype[], from_sql bool, generic_plans bigint, custom_plans bigint""")(
         partial(_of_session, "pg_prepared_statements"))
+
+
+def _of_activity(name: str, context: VirtualContext) -> Iterable[Row]:
+    caller = current().caller
+    return () if caller is None else caller[0].activity(name, context.catalog)
+
+
 table("pg_catalog.pg_stat_activity", """datid oid, datname name, pid int, leader_pid int, usesysid oid, usename name,
     application_name text, client_addr text, client_hostname text, client_port int, backend_start timestamptz,
     xact_start timestamptz, query_start timestamptz, state_change timestamptz, wait_event_type text, wait_event text,
-    state text, backend_xid bigint, backend_xmin bigint, query_id bigint, query text, backend_type text=client backend
-    """)(partial(_of_session, "pg_stat_activity"))
+    state text, backend_xid bigint, backend_xmin bigint, query_id bigint, query text, backend_type text=client backend,
+    role name, protocol text, language text, node bigint""")(partial(_of_activity, "sessions"))
+table("pg_catalog.pg_locks", """locktype text, database oid, relation oid, page int, tuple int, virtualxid text,
+    transactionid bigint, classid oid, objid oid, objsubid int, virtualtransaction text, pid int, mode text, granted
+    bool, fastpath bool=f, waitstart timestamptz""")(partial(_of_activity, "locks"))
+table("pg_catalog.pg_stat_statements", """userid oid, dbid oid, toplevel bool=t, queryid bigint, query text, calls
+    bigint, total_exec_time float8, min_exec_time float8, max_exec_time float8, mean_exec_time float8, stddev_exec_time
+    float8, rows bigint, errors bigint, usename name, language text, node bigint""")(
+        partial(_of_activity, "statements"))
 
 
 @table("pg_catalog.pg_settings", """name text, setting text, unit text, category text=Session, short_desc text=,

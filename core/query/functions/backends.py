@@ -1,15 +1,17 @@
-"""Functions by which a session reaches others (core/query/backends.py)."""
+"""Functions by which a session reaches others (core/notifications/, core/activity/)."""
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.query import backends, context
+from phantomdb.core.notifications import sessions
+from phantomdb.core.query import context
 from phantomdb.core.query.errors import FeatureNotSupported
 from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.registry import FunctionKind, Overload, Volatility, register
-from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, VOID
+from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, VOID, array
 
 if TYPE_CHECKING:
+    from phantomdb.core.activity.views import Viewer
     from phantomdb.core.query.session_state import SessionState
     from phantomdb.core.tables.rows import RowTransaction
 
@@ -22,16 +24,30 @@ def _caller() -> tuple[SessionState, RowTransaction]:
 
 
 def _notify(channel: str | None, payload: str | None) -> str:
-    backends.notify(*_caller(), channel or "", payload or "")
+    sessions.notify(*_caller(), channel or "", payload or "")
+    return ""
+
+
+def _viewer() -> Viewer:
+    from phantomdb.core.activity.views import Viewer
+    session, rows = _caller()
+    return Viewer(session, rows.catalog)
+
+
+def _reset() -> str:
+    _viewer().reset()
     return ""
 
 
 scalar("pg_notify", (TEXT, TEXT), VOID, _notify, None, "sends a notification when the transaction commits",
        volatility=Volatility.VOLATILE, is_strict=False)
-scalar("pg_cancel_backend", (INT,), BOOL, lambda number: backends.signal(_caller()[0], number, ends=False), None,
-       "cancels the statement of a PostgreSQL client of this server", volatility=Volatility.VOLATILE)
+scalar("pg_cancel_backend", (INT,), BOOL, lambda pid: _viewer().signal(pid, ends=False), None,
+       "cancels the statement of a session", volatility=Volatility.VOLATILE)
 scalar("pg_terminate_backend", (INT, BIGINT), BOOL,
-       lambda number, _timeout=0: backends.signal(_caller()[0], number, ends=True), None,
-       "ends the connection of a PostgreSQL client of this server", volatility=Volatility.VOLATILE, optional=1)
+       lambda pid, timeout_ms=0: _viewer().signal(pid, ends=True, timeout_ms=timeout_ms), None,
+       "ends the statement, the transaction and the locks of a session", volatility=Volatility.VOLATILE, optional=1)
+scalar("pg_blocking_pids", (INT,), array(INT), lambda pid: _viewer().blocking(pid), None,
+       "the sessions for whose lock a session waits", volatility=Volatility.VOLATILE)
+scalar("pg_stat_statements_reset", (), VOID, _reset, None, "empties pg_stat_statements", volatility=Volatility.VOLATILE)
 register(Overload("pg_listening_channels", FunctionKind.TABLE, (), TEXT, lambda: sorted(_caller()[0].channels), None,
                   summary="the channels of the session's LISTEN", volatility=Volatility.VOLATILE))

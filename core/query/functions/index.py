@@ -124,6 +124,8 @@ NAMES = {
         overlay, strpos"""),
     "zoned_times": _names("""
         clock rank, ranked clock, extract, date_part, +, -, at time zone, current_time"""),
-    "backends": _names("pg_notify, pg_cancel_backend, pg_terminate_backend, pg_listening_channels"),
+    "backends": _names("""
+        pg_notify, pg_cancel_backend, pg_terminate_backend, pg_blocking_pids, pg_stat_statements_reset,
+        pg_listening_channels"""),
     "enumerations": _names("enum rank, enum_range, enum_first, enum_last"),
 }

@@ -192,7 +192,10 @@ class DocumentConnection:
         session.name, session.within = command.database, self._running
         session.statement_timeout_s = None if command.max_time_ms is None else command.max_time_ms / 1000
         command.has_begun = True
-        return run(context, command)
+        if command.name == "getMore":                        # it may only be waiting for changes
+            return run(context, command)
+        text = f"{command.value}.{command.name}" if isinstance(command.value, str) else command.name
+        return session.backend.run(session, "documents", text, run, context, command)
 
     # ---------------------------------------------------------------- login
 

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from phantomdb.cluster import members as formats
+from phantomdb.cluster.activity import ClusterActivity
 from phantomdb.cluster.groups.folders import Folders
 from phantomdb.cluster.groups.keeper import Groups
 from phantomdb.cluster.identity import Identity, packed
@@ -103,7 +104,8 @@ class Member:
         self.leadership_changes = 0                          # how often it has begun or stopped leading a group
         self.node.watch(self._note_leadership)
         self._has_lost_follower = False
-        Granting(self.transactions, self._note_lost_follower)
+        ClusterActivity(self.transactions, Granting(self.transactions, self._note_lost_follower),
+                        lambda: served.database.queries)
         self.comparison = Comparison(served, identity, self.node, self.gossip)
         self.group_comparison = GroupComparison(self.groups, self.transactions)
         self._restoring = Restoring()

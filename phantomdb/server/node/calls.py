@@ -224,6 +224,7 @@ class Calls(SessionCalls):
             session.log_in_as(role := role_named(wanted))
         self.sql = session.frontend("sql")
         self._session = session
+        session.backend.connect(self.client.protocol, self.client.origin.address, lambda _: self._peer.hang_up())
         self._takes_arrow = greeting.get("arrow") is True
         self._configure(greeting.get("settings") or {})
         if (identity := greeting.get("session")) is not None:
@@ -415,7 +416,8 @@ class Calls(SessionCalls):
         return collection
 
     def call_find(self, collection: str, arguments: dict[str, Any]) -> Answer:
-        return self._pages(iter(self._collection(collection).find(**arguments)))
+        session, cursor = self.inner or self.session, self._collection(collection).find(**arguments)
+        return session.backend.run(session, "documents", f"{collection}.find", lambda: self._pages(iter(cursor)))
 
     def call_explain(self, collection: str, arguments: dict[str, Any]) -> Answer:
         target = self._frontend("document").collection(collection)

@@ -7,7 +7,6 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.core.errors import NotLeader, PhantomError
-from phantomdb.core.query.backends import Backend
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import StatementCancelled, UndefinedDatabase
 from phantomdb.server.admission.client import Kind
@@ -67,7 +66,8 @@ class NodeHost:
             session = self._server.database.session(name, user=caller.name, role=caller.role)
             if session.permanent_catalog().database(name) is not None:
                 self._session = session
-                session.backend = Backend(session, self.interrupt, self.end, self._line.wake)
+                session.backend.connect(self._client.protocol, self._client.origin.address, self.end)
+                session.backend.wake = self._line.wake
                 return session
         raise UndefinedDatabase(f'database "{databases[0]}" does not exist; every server has "main"')
 
@@ -162,7 +162,7 @@ class NodeHost:
 
     def close(self) -> None:
         self._forget_term()
-        if self._session is not None and self._session.backend is not None:
+        if self._session is not None:
             self._session.backend.close()
             with suppress(PhantomError):                     # the database is closed
                 self._session.close()

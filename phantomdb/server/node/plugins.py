@@ -69,6 +69,7 @@ class PluginConversation:
     def _log_in(self, key: str | None) -> Session:
         name, role, *_ = self._client.log_in(key, is_key_meant=key is not None)
         session = self._server.database.session(user=name, role=role)
+        session.backend.connect(self._client.protocol, self._client.origin.address)
         session.within = self._running
         self._sessions.append(session)
         return session

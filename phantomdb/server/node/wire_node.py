@@ -69,7 +69,9 @@ class WireNode:
     def log_in(self, key: str | None) -> Session:
         """Raises Unauthorized or Overloaded."""
         name, role, *_ = self._client.log_in(key)
-        return self._server.database.session(user=name, role=role)
+        session = self._server.database.session(user=name, role=role)
+        session.backend.protocol, session.backend.address = self._client.protocol, self._client.origin.address or ""
+        return session
 
     def admit(self, name: str, work: Callable[[], bytes], running: Cancellation, *, is_statement: bool) -> bytes:
         if self._client.is_closed:                           # interrupt() may have met the earlier cancellation

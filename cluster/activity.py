@@ -1,0 +1,99 @@
+"""Sessions, locks and statements of all nodes: implements Nodes of core/activity/reports.py.
+
+Only the root's leader has tables of locks. It knows a follower's owner by that follower's number for it, and the
+follower says in its own answer which session has that number.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import TYPE_CHECKING, TypeVar
+
+from msgspec import Struct
+
+from phantomdb.cluster.locks.remote import RemoteTerm
+from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.transactions.requests import Method
+from phantomdb.core.activity import reports
+from phantomdb.core.activity.backends import Backends
+from phantomdb.core.activity.reports import Report
+from phantomdb.core.errors import PhantomError
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.locks.granting import Granting
+    from phantomdb.cluster.transactions.service import Transactions
+    from phantomdb.core.query.engine import QueryEngine
+
+Q = TypeVar("Q")
+A = TypeVar("A")
+
+
+class NodeReport(Struct):
+    """`owners`: for LockReport.owner, the node and its number. `pids`: by this node's numbers."""
+
+    report: Report
+    owners: dict[int, tuple[int, int]] = {}
+    pids: dict[int, int] = {}
+
+
+REPORT = Method("activity.report", bool, NodeReport, timeout_s=5.0, is_repeatable=True)      # (of statements?)
+SIGNAL = Method("activity.signal", tuple[int, bool], bool)                                   # (pid, does it end it?)
+RESET = Method("activity.reset", bool, bool, is_repeatable=True)
+
+
+class ClusterActivity:
+    """Any thread but the node's loop may call its methods."""
+
+    def __init__(self, transactions: Transactions, granting: Granting, engine: Callable[[], QueryEngine]) -> None:
+        self._transactions, self._granting, self._engine = transactions, granting, engine
+        transactions.serve_blocking(REPORT, self._own_report)
+        transactions.serve_blocking(SIGNAL, lambda _node, request: reports.signal(engine(), request[0], ends=request[1]))
+        transactions.serve_blocking(RESET, self._own_reset)
+        engine().shared(Backends).nodes = self
+
+    def report(self, *, of_statements: bool) -> Report:
+        answers = self._transactions.wait(self._ask_all(REPORT, of_statements))
+        whole = Report(silent=[node for node, answer in answers.items() if answer is None])
+        for node, answer in answers.items():
+            if answer is None:
+                continue
+            for session in answer.report.sessions:
+                session.node = node
+            for statement in answer.report.statements:
+                statement.node = node
+            for lock in answer.report.locks:
+                if (owner := answer.owners.get(lock.owner)) and (follower := answers.get(owner[0])):
+                    lock.pid = follower.pids.get(owner[1], 0)
+            whole.sessions += answer.report.sessions
+            whole.statements += answer.report.statements
+            whole.locks += answer.report.locks
+        return whole
+
+    def signal(self, node: int, pid: int, *, ends: bool) -> bool:
+        return self._transactions.ask(node, SIGNAL, (pid, ends))
+
+    def reset(self) -> None:
+        self._transactions.wait(self._ask_all(RESET, True))
+
+    async def _ask_all(self, method: Method[Q, A], request: Q) -> dict[int, A | None]:
+        """None: that node has not answered."""
+        agent = self._transactions.agent
+        asked = {node: agent.requests.ask(node, method, request)
+                 for node in sorted({agent.host.number, *agent.host.nodes(ROOT), *agent.requests.there})}
+        answers: dict[int, A | None] = dict.fromkeys(asked)
+        for node, answer in asked.items():
+            with suppress(PhantomError):
+                answers[node] = await answer
+        return answers
+
+    def _own_report(self, _node: int, of_statements: bool) -> NodeReport:
+        engine = self._engine()
+        report, term = reports.report(engine, of_statements=of_statements), engine.store.term
+        if of_statements:
+            return NodeReport(report)
+        pids = term.pids() | reports.advisory_pids(engine) if isinstance(term, RemoteTerm) else {}
+        return NodeReport(report, self._granting.owners(), pids)
+
+    def _own_reset(self, _node: int, _request: bool) -> bool:
+        self._engine().shared(Backends).history.reset()
+        return True

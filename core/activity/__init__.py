@@ -1,0 +1,10 @@
+"""What runs now, who waits for whom, and what has run (docs/monitoring.md).
+
+    Session --- Backend --- the Statement that runs     backends.py
+                   |            '--> when it ends: figures, log, trace     history.py, texts.py
+                Backends, one for each database
+                   '--> a Report of this node, joined with those of the others     reports.py
+                            '--> pg_stat_activity, pg_locks, pg_stat_statements, signals, by a role's rights     views.py
+
+Compiled fast paths know nothing of all this: their statements are neither shown nor counted.
+"""

@@ -1,0 +1,165 @@
+"""Sessions as others see them, under the numbers that PostgreSQL calls process ids."""
+from __future__ import annotations
+
+import itertools
+import os
+import threading
+import time
+from collections.abc import Callable
+from typing import TYPE_CHECKING, ParamSpec, TypeVar
+from weakref import WeakValueDictionary, ref
+
+from phantomdb.core.activity.history import History, Statement
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.query.cancellation import Cancellation
+from phantomdb.core.query.errors import SessionTerminated, StatementCancelled
+
+if TYPE_CHECKING:
+    from phantomdb.core.activity.reports import Nodes
+    from phantomdb.core.notifications.hub import Listener
+    from phantomdb.core.query.session_state import SessionState
+
+P = ParamSpec("P")
+T = TypeVar("T")
+# A random start keeps the numbers of a cluster's nodes apart, and those of a process and its successor.
+_numbers = itertools.count(int.from_bytes(os.urandom(4), "big"))
+_LARGEST = (1 << 31) - 1
+
+
+class Backends:
+    """Those of one database in this process."""
+
+    def __init__(self) -> None:
+        self._mutex = threading.Lock()
+        self._by_number: WeakValueDictionary[int, Backend] = WeakValueDictionary()
+        self.history = History()
+        self.nodes: Nodes | None = None                      # of a cluster
+
+    def add(self, backend: Backend) -> None:
+        with self._mutex:
+            self._by_number[backend.number] = backend
+
+    def get(self, number: int) -> Backend | None:
+        return self._by_number.get(number)
+
+    def all(self) -> list[Backend]:
+        with self._mutex:
+            return list(self._by_number.values())
+
+
+class Backend:
+    """Belongs to the thread of its session, except for signal(). Other threads only read its fields."""
+
+    # A server sets these. Any thread may call `end`, which ends the connection and with it the transaction, and `wake`,
+    # which says that `listener` may have more; only a protocol that can tell its client things unasked has `wake`.
+    protocol, address = "embedded", ""
+    is_connected = False                                     # it is listed while it is idle, too
+    end: Callable[[PhantomError], object] | None = None
+    wake: Callable[[], None] | None = None
+    listener: Listener | None = None                         # from the first LISTEN on
+
+    is_user = False                                          # it has the claims of an application's user
+    is_terminated = False                                    # and the session has not been told yet
+    statement: Statement | None = None                       # that runs
+    last: Statement | None = None
+    transaction_started_s = 0.0
+
+    def __init__(self, session: SessionState) -> None:
+        self.number, self.started_s = next(_numbers) % _LARGEST + 1, time.time()
+        self._sessions = [ref(session)]
+        self.all = session.engine.shared(Backends)
+        self.all.add(self)
+
+    def connect(self, protocol: str, address: str | None, end: Callable[[PhantomError], object] | None = None) -> None:
+        """Makes it a client's, until close()."""
+        self.protocol, self.address, self.end, self.is_connected = protocol, address or "", end, True
+
+    def share_with(self, session: SessionState) -> None:
+        """Lets the session in which the client's transaction runs appear as this one."""
+        self._sessions, session.backend = [self._sessions[0], ref(session)], self
+
+    @property
+    def sessions(self) -> list[SessionState]:
+        return [session for reference in self._sessions if (session := reference()) is not None]
+
+    def close(self) -> None:
+        self.is_connected, self.end, self.wake = False, None, None
+        if self.listener is not None:
+            self.listener.close()
+
+    # ---------------------------------------------------------------- statements
+
+    def run(self, session: SessionState, language: str, text: str, function: Callable[P, T], *arguments: P.args,
+            **named: P.kwargs) -> T:
+        """Calls `function` as a statement, or as a part of the one that runs. SessionTerminated."""
+        if self.statement is not None:
+            return function(*arguments, **named)
+        statement = self.begin(session, language, text)
+        try:
+            self.require_alive()
+            result = function(*arguments, **named)
+            statement.rows = getattr(result, "row_count", 0) if language == "sql" else 0
+            return result
+        except BaseException as error:
+            if self.is_terminated and isinstance(error, StatementCancelled):
+                statement.error = SessionTerminated.code
+                raise SessionTerminated from None
+            statement.error = code_of(error)
+            raise
+        finally:
+            self.finish(session, statement)
+
+    def begin(self, session: SessionState, language: str, text: str) -> Statement:
+        """For a frontend that cannot use run(). It must call finish()."""
+        request = session.within
+        session.within = cancellation = request or Cancellation()
+        self.statement = statement = Statement(language, text, cancellation, request)
+        return statement
+
+    def finish(self, session: SessionState, statement: Statement) -> None:
+        if session.within is statement.cancellation:
+            session.within = statement.request
+        statement.duration_s, statement.report = time.perf_counter() - statement.clock_s, None
+        self.last, self.statement = statement, None
+        if self.is_terminated:
+            self.is_terminated = statement.error != SessionTerminated.code
+            self._let_go()
+        self.all.history.note(statement, session, self)
+
+    def note_failure(self, session: SessionState, language: str, text: str, code: str) -> None:
+        """For what has failed outside of a statement: a text that cannot be read, a commit."""
+        if self.statement is None:
+            statement = self.begin(session, language, text)
+            statement.error = code
+            self.finish(session, statement)
+
+    # ---------------------------------------------------------------- signals
+
+    def signal(self, *, ends: bool) -> None:
+        """Cancels the statement that runs; `ends`: also the transaction and the locks. Any thread may call this."""
+        statement, end, sessions = self.statement, self.end, self.sessions
+        # A client of ours would send its call again after a lost connection, so a statement gets the error instead.
+        if ends and end is not None and (statement is None or self.wake is not None):
+            end(SessionTerminated())
+            return
+        if ends and (statement is not None or any(one.in_transaction or one.advisory_holder.holds_any
+                                                  for one in sessions)):
+            self.is_terminated = True
+        if statement is not None:
+            statement.cancellation.cancel()
+
+    def require_alive(self) -> None:
+        """Raises SessionTerminated once after a signal. Only the session's own thread may end its transaction."""
+        if self.is_terminated:
+            self.is_terminated = False
+            self._let_go()
+            raise SessionTerminated
+
+    def _let_go(self) -> None:
+        for session in self.sessions:
+            session.abandon()
+
+
+def code_of(error: BaseException) -> str:
+    """What the log says of an error, whose message may quote data."""
+    return error.code if isinstance(error, PhantomError) and isinstance(error.code, str) else type(error).__name__

@@ -1,0 +1,125 @@
+"""What remains of a statement: its share in pg_stat_statements, perhaps a line of the log, perhaps a span."""
+from __future__ import annotations
+
+import sys
+import threading
+import time
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from phantomdb.core.activity.backends import Backend
+    from phantomdb.core.activity.reports import Report
+    from phantomdb.core.query.cancellation import Cancellation
+    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.roles import AnyRole
+
+TEXT_MAX = 4096                          # characters that are kept of a statement
+ENTRIES_MAX = 5000                       # of pg_stat_statements; then the tenth that took the least time goes
+RECENT_MAX = 100                         # texts that are counted as they came, so that few need to be normalized
+SLOW_S = 1.0
+# After these errors any word of the text may be a value, so none is kept.
+UNREADABLE, UNREAD = frozenset({"syntax_error", "GRAPHQL_PARSE_FAILED"}), "(a text that could not be read)"
+LOGGER = "phantomdb.statements"
+Key = tuple[str, "AnyRole", bool, str, str, str]             # user, role, is it a token's user, database, language, text
+
+
+class Statement:
+    """`request`: the cancellation that the session had before. `error`: its code."""
+
+    duration_s, rows, error, changes_definitions = 0.0, 0, "", False
+    report: Report | None = None                             # what it has seen of other sessions
+
+    def __init__(self, language: str, text: str, cancellation: Cancellation, request: Cancellation | None) -> None:
+        self.language, self.text, self.cancellation, self.request = language, text[:TEXT_MAX], cancellation, request
+        self.started_s, self.clock_s = time.time(), time.perf_counter()
+
+
+class Figures:
+    """Of the runs of one statement. The times are those of the runs that succeeded."""
+
+    __slots__ = ("calls", "errors", "max_s", "min_s", "rows", "squares", "total_s")
+
+    def __init__(self) -> None:
+        self.calls = self.errors = self.rows = 0
+        self.total_s = self.squares = self.max_s = 0.0
+        self.min_s = float("inf")
+
+    def add(self, other: Figures) -> None:
+        self.calls, self.errors, self.rows = self.calls + other.calls, self.errors + other.errors, self.rows + other.rows
+        self.total_s, self.squares = self.total_s + other.total_s, self.squares + other.squares
+        self.min_s, self.max_s = min(self.min_s, other.min_s), max(self.max_s, other.max_s)
+
+
+class History:
+    """Any thread may call any method. `slow_s`: a statement that takes so long is logged."""
+
+    def __init__(self) -> None:
+        self.slow_s = SLOW_S
+        self._mutex = threading.RLock()                      # a finalizer may close a session, which runs a statement
+        self._recent: dict[Key, Figures] = {}
+        self._normalized: dict[Key, Figures] = {}
+
+    def note(self, statement: Statement, session: SessionState, backend: Backend) -> None:
+        user = "" if backend.is_user else session.user       # an application has too many to tell apart
+        key = user, session.role, backend.is_user, session.name, statement.language, (
+            UNREAD if statement.error in UNREADABLE else statement.text)
+        duration_s = statement.duration_s
+        with self._mutex:
+            if (figures := self._recent.get(key)) is None:
+                if len(self._recent) >= RECENT_MAX:
+                    self._normalize()
+                figures = self._recent[key] = Figures()
+            if statement.error:
+                figures.errors += 1
+            else:
+                figures.calls += 1
+                figures.rows += max(statement.rows, 0)
+                figures.total_s += duration_s
+                figures.squares += duration_s * duration_s
+                figures.min_s, figures.max_s = min(figures.min_s, duration_s), max(figures.max_s, duration_s)
+        # Nobody listens to a module that nobody has imported.
+        if (statement.error or statement.changes_definitions or duration_s >= self.slow_s) and "logging" in sys.modules:
+            _log(statement, session, backend)
+
+    def entries(self) -> dict[Key, Figures]:
+        with self._mutex:
+            self._normalize()
+            return dict(self._normalized)
+
+    def reset(self) -> None:
+        with self._mutex:
+            self._recent, self._normalized = {}, {}
+
+    def _normalize(self) -> None:
+        from phantomdb.core.activity.texts import normalized
+        recent, self._recent, known = self._recent, {}, self._normalized
+        for (user, role, is_user, database, language, text), figures in recent.items():
+            known.setdefault((user, role, is_user, database, language, normalized(language, text)), Figures()).add(
+                figures)
+        if len(known) > ENTRIES_MAX:
+            for key in sorted(known, key=lambda key: known[key].total_s)[:ENTRIES_MAX // 10]:
+                del known[key]
+
+
+def _log(statement: Statement, session: SessionState, backend: Backend) -> None:
+    import logging
+    log = logging.getLogger(LOGGER)
+    if not log.isEnabledFor(logging.INFO):
+        return
+    from phantomdb.core.activity import texts
+    text = texts.normalized(statement.language, statement.text)
+    facts: dict[str, object] = {
+        "status": statement.error or "ok", "time_ms": round(statement.duration_s * 1000, 3), "pid": backend.number,
+        "protocol": backend.protocol, "client": backend.address or None, "caller": session.login[0],
+        "role": str(session.role), "database": session.name, "language": statement.language,
+        "query_id": str(texts.query_id(text))}
+    if statement.error not in UNREADABLE:
+        facts["query"] = text
+    if statement.error:
+        event = "statement failed"
+    elif statement.changes_definitions:
+        event = "rights changed" if texts.changes_rights(text) else "definition changed"
+        facts["in_transaction"] = session.in_transaction
+    else:
+        event = "slow statement"
+    log.info(event, extra={"facts": facts})

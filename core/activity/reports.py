@@ -1,0 +1,155 @@
+"""What one node knows of its sessions, locks and past statements, in a form that can travel to another."""
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING, Protocol
+
+from msgspec import Struct
+
+from phantomdb.core.activity.backends import Backend, Backends
+from phantomdb.core.activity.texts import printable
+from phantomdb.core.advisory_locks import AdvisoryLocks
+from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX
+from phantomdb.core.errors import NotLeader
+from phantomdb.core.storage.locks import LockTable
+from phantomdb.core.storage.transactions import END_OF, LockHolder
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.engine import QueryEngine
+
+
+class Login(Struct, frozen=True):
+    """Whose something is. `is_user`: of an application's user."""
+
+    user: str
+    role: str
+    is_user: bool
+
+
+class SessionReport(Struct):
+    """Times are seconds since 1970; 0: there is none."""
+
+    pid: int
+    login: Login
+    database: str
+    application: str
+    protocol: str
+    address: str
+    state: str
+    started_s: float
+    transaction_started_s: float
+    statement_started_s: float = 0
+    changed_s: float = 0
+    language: str = ""
+    text: str = ""
+    node: int = 0
+
+
+class LockReport(Struct):
+    """A lock that is held or waited for. `target` is equal for the same lock, and tells nothing of a row's key. `owner`
+    has a meaning only at the node that grants the lock. `pid` 0: it is no session's."""
+
+    kind: str
+    target: int
+    owner: int
+    pid: int
+    is_granted: bool
+    is_shared: bool = False
+    relation: int = 0
+    database: str = ""
+    numbers: tuple[int, ...] = ()
+
+
+class StatementReport(Struct):
+    login: Login
+    database: str
+    language: str
+    text: str
+    calls: int
+    errors: int
+    rows: int
+    total_s: float
+    squares: float
+    min_s: float
+    max_s: float
+    node: int = 0
+
+
+class Report(Struct):
+    """`silent`: the nodes that have not answered."""
+
+    sessions: list[SessionReport] = []
+    locks: list[LockReport] = []
+    statements: list[StatementReport] = []
+    silent: list[int] = []
+
+
+class Nodes(Protocol):
+    """The nodes of a cluster, with this one."""
+
+    def report(self, *, of_statements: bool) -> Report: ...
+    def signal(self, node: int, pid: int, *, ends: bool) -> bool: ...
+    def reset(self) -> None: ...
+
+
+def report(engine: QueryEngine, *, of_statements: bool) -> Report:
+    """This node's sessions and locks, or else its statements."""
+    backends = engine.shared(Backends)
+    if of_statements:
+        return Report(statements=[
+            StatementReport(Login(user or str(role), str(role), is_user), database, language, text, one.calls,
+                            one.errors, one.rows, one.total_s, one.squares, one.min_s, one.max_s)
+            for (user, role, is_user, database, language, text), one in backends.history.entries().items()])
+    return Report(list(filter(None, map(_session, backends.all()))), _locks(engine))
+
+
+def signal(engine: QueryEngine, pid: int, *, ends: bool) -> bool:
+    """Whether this node has such a session."""
+    if (backend := engine.shared(Backends).get(pid)) is not None:
+        backend.signal(ends=ends)
+    return backend is not None
+
+
+def advisory_pids(engine: QueryEngine) -> dict[int, int]:
+    """By the numbers that sessions have as holders of advisory locks."""
+    return {session.advisory_holder.number: backend.number for backend in engine.shared(Backends).all()
+            for session in backend.sessions}
+
+
+def _session(backend: Backend) -> SessionReport | None:
+    """None: it has no client, does nothing and holds nothing, and may only be waiting for the garbage collector."""
+    sessions, running, last = backend.sessions, backend.statement, backend.last
+    is_inside = any(session.in_transaction for session in sessions)
+    if not sessions or not (backend.is_connected or running or is_inside or sessions[0].advisory_holder.holds_any):
+        return None
+    session, state = sessions[0], "active" if running else "idle in transaction" if is_inside else "idle"
+    if not running and any(one.is_failed for one in sessions):
+        state += " (aborted)"
+    found = SessionReport(
+        backend.number, Login(session.login[0], str(session.login[1]), backend.is_user), session.name,
+        session.settings.get("application_name", ""), backend.protocol, backend.address, state, backend.started_s,
+        backend.transaction_started_s if is_inside else running.started_s if running else 0)
+    if statement := running or last:
+        found.statement_started_s, found.changed_s = statement.started_s, statement.started_s + statement.duration_s
+        found.language, found.text = statement.language, printable(statement.text)
+    return found
+
+
+def _locks(engine: QueryEngine) -> list[LockReport]:
+    """In a cluster only the leader has any. Those who wait for one follow its holders, in the order of their turns."""
+    term, found = engine.store.term, []
+    if not isinstance(term.locks, LockTable):
+        return []
+    for target, (key, owners) in enumerate(term.locks.listed()):
+        is_row = key[:1] == bytes([ROWS_PREFIX])
+        kind = "tuple" if is_row else "transactionid" if key.startswith(END_OF) else "userlock"
+        found += [LockReport(kind, target, id(owner), owner.pid if isinstance(owner, LockHolder) else 0, not place,
+                             relation=int.from_bytes(key[1:1 + ID_BYTES]) if is_row else 0)
+                  for place, owner in enumerate(owners)]
+    targets: dict[object, int] = {}
+    pids = advisory_pids(engine)
+    with suppress(NotLeader):
+        found += [LockReport("advisory", targets.setdefault(name, -1 - len(targets)), holder, pids.get(holder, 0),
+                             is_granted, is_shared, database=name[0], numbers=name[1])
+                  for name, holder, is_shared, is_granted in term.part(AdvisoryLocks).listed()]
+    return found

@@ -1,0 +1,51 @@
+"""Statements without their values: equal for runs that differ only in these, and fit for a log.
+
+A text may be cut off or wrong, so no parser reads it, and a quotation that does not end takes all the rest.
+"""
+from __future__ import annotations
+
+import itertools
+import re
+
+import mmh3
+
+_NUMBER = r"(?<![\w$])\.?\d(?:[eE][+-]|[\w.])*"
+_TOKENS = {
+    "sql": re.compile(rf"""
+        (?P<name>"[^"]*") | (?P<blank>(?:\s|--[^\n]*|/\*.*?(?:\*/|\Z))+)
+        | (?<!\w)[eE]'(?:[^'\\]|\\.?|'')*(?:'|\Z) | '(?:[^']|'')*(?:'|\Z)
+        | (?<![\w$])\$(?P<tag>(?:[^\W\d]\w*)?)\$.*?(?:\$(?P=tag)\$|\Z) | (?<![\w$])\$\d+ | \? | {_NUMBER}""",
+                      re.VERBOSE | re.DOTALL),
+    "graphql": re.compile(rf'''
+        (?P<blank>(?:\s|\#[^\n]*)+) | "{{3}}(?:\\"{{3}}|.)*?(?:"{{3}}|\Z) | "(?:[^"\\]|\\.?)*(?:"|\Z) | {_NUMBER}''',
+                          re.VERBOSE | re.DOTALL)}
+_VALUE = "\0"
+_LIST = re.compile(r"(\bIN ?\(\0)(?: ?, ?\0)+", re.IGNORECASE)
+_ROWS = re.compile(r"(\(\0(?: ?, ?\0)*\))(?: ?, ?\1)+")
+_RIGHTS = re.compile(r"GRANT|REVOKE|(CREATE|ALTER|DROP) (ROLE|USER|GROUP|POLICY|OWNED|DEFAULT PRIVILEGES)\b"
+                     r"|ALTER TABLE .* ROW LEVEL SECURITY", re.IGNORECASE)
+
+
+def normalized(language: str, text: str) -> str:
+    """Constants and parameters become $1, $2, ...; of a list of them after IN, and of rows, only the first stays."""
+    text = printable(text)
+    if (tokens := _TOKENS.get(language)) is None:
+        return text
+    text = tokens.sub(lambda token: " " if token.lastgroup == "blank" else token[0] if token.lastgroup == "name"
+                      else _VALUE, text)
+    numbers = itertools.count(1)
+    return re.sub(_VALUE, lambda _: f"${next(numbers)}", _ROWS.sub(r"\1", _LIST.sub(r"\1", text))).strip(" ;")
+
+
+def query_id(text: str) -> int:
+    """Of a normalized text; the same on every node."""
+    return mmh3.hash64(text.encode())[0]
+
+
+def printable(text: str) -> str:
+    """A refused statement may have characters that no text value can."""
+    return text.encode(errors="replace").decode().replace("\0", "?")
+
+
+def changes_rights(text: str) -> bool:
+    return _RIGHTS.match(text) is not None
