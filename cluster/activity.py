@@ -47,7 +47,7 @@ class ClusterActivity:
     def __init__(self, transactions: Transactions, granting: Granting, engine: Callable[[], QueryEngine]) -> None:
         self._transactions, self._granting, self._engine = transactions, granting, engine
         transactions.serve_blocking(REPORT, self._own_report)
-        transactions.serve_blocking(SIGNAL, lambda _node, request: reports.signal(engine(), request[0], ends=request[1]))
+        transactions.serve_blocking(SIGNAL, lambda _node, asked: reports.signal(engine(), asked[0], ends=asked[1]))
         transactions.serve_blocking(RESET, self._own_reset)
         engine().shared(Backends).nodes = self
 

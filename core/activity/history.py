@@ -20,7 +20,7 @@ SLOW_S = 1.0
 # After these errors any word of the text may be a value, so none is kept.
 UNREADABLE, UNREAD = frozenset({"syntax_error", "GRAPHQL_PARSE_FAILED"}), "(a text that could not be read)"
 LOGGER = "phantomdb.statements"
-Key = tuple[str, "AnyRole", bool, str, str, str]             # user, role, is it a token's user, database, language, text
+Key = tuple[str, "AnyRole", bool, str, str, str]         # user, role, is_user, database, language, text
 
 
 class Statement:
@@ -45,7 +45,8 @@ class Figures:
         self.min_s = float("inf")
 
     def add(self, other: Figures) -> None:
-        self.calls, self.errors, self.rows = self.calls + other.calls, self.errors + other.errors, self.rows + other.rows
+        self.calls, self.errors = self.calls + other.calls, self.errors + other.errors
+        self.rows += other.rows
         self.total_s, self.squares = self.total_s + other.total_s, self.squares + other.squares
         self.min_s, self.max_s = min(self.min_s, other.min_s), max(self.max_s, other.max_s)
 

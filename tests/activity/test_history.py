@@ -71,7 +71,8 @@ def test_the_log_has_codes_and_no_values(db: phantomdb.Database, caplog: pytest.
     assert [(record.message, one["language"], one["status"]) for record, one in zip(caplog.records, facts, strict=True)
             ] == [("statement failed", "graphql", "unique_violation"),
                   ("statement failed", "graphql", "GRAPHQL_PARSE_FAILED"),
-                  ("statement failed", "sql", "invalid_text_representation"), ("statement failed", "sql", "syntax_error"),
+                  ("statement failed", "sql", "invalid_text_representation"),
+                  ("statement failed", "sql", "syntax_error"),
                   ("definition changed", "sql", "ok"), ("rights changed", "sql", "ok"),
                   ("definition changed", "documents", "ok"), ("slow statement", "sql", "ok")]
     assert "secret" not in str(facts)

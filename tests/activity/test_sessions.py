@@ -1,25 +1,18 @@
-"""Seeing and stopping sessions: embedded, over each protocol, and across the nodes of a cluster."""
+"""Seeing and stopping sessions: embedded and over HTTP."""
 from __future__ import annotations
 
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
-import pymongo
 import pytest
+from activity_tools import LOCK, SETUP, SLEEP, eventually, pid_of
 from server_tools import served
-from servers import Nearby, are_equal, eventually, spread
 
 import phantomdb
-from phantomdb.core.errors import PhantomError, TransactionClosed
+from phantomdb.core.errors import TransactionClosed
 from phantomdb.core.query.errors import InsufficientPrivilege, SessionTerminated, StatementCancelled
-from phantomdb.server.cluster.member import Member
-
-SETUP = "CREATE TABLE item (id integer PRIMARY KEY, n integer); INSERT INTO item VALUES (1, 0)"
-SLEEP = "SELECT pg_sleep(120) AS report"
-LOCK = "SELECT * FROM item WHERE id = 1 FOR UPDATE"
 
 
 @pytest.fixture
@@ -34,12 +27,6 @@ def pool() -> Iterator[ThreadPoolExecutor]:
     threads = ThreadPoolExecutor()
     yield threads
     threads.shutdown(wait=False)
-
-
-def pid_of(db: Any, condition: str) -> int:
-    text = f"SELECT pid FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND {condition}"
-    eventually(lambda: db.sql(text).fetchall())
-    return int(db.sql(text).scalar())
 
 
 @pytest.mark.parametrize(("function", "error"), [("cancel", StatementCancelled), ("terminate", SessionTerminated)])
@@ -121,8 +108,9 @@ def test_a_role_sees_and_stops_only_its_own(db: phantomdb.Database) -> None:
 
 def test_requests_and_transactions_of_http(pool: ThreadPoolExecutor) -> None:
     def stop(function: str, condition: str) -> None:
-        eventually(lambda: client.rows(f"SELECT pg_{function}_backend(pid) FROM pg_stat_activity WHERE protocol = 'http'"
-                                       f" AND client_addr = '127.0.0.1' AND pid <> pg_backend_pid() AND {condition}"))
+        eventually(lambda: client.rows(
+            f"SELECT pg_{function}_backend(pid) FROM pg_stat_activity WHERE protocol = 'http'"
+            f" AND client_addr = '127.0.0.1' AND pid <> pg_backend_pid() AND {condition}"))
 
     with served(SETUP) as client:
         running = pool.submit(client.post, "/sql", json={"sql": SLEEP})
@@ -131,46 +119,3 @@ def test_requests_and_transactions_of_http(pool: ThreadPoolExecutor) -> None:
         client.post("/transactions", json={})
         stop("terminate", "state = 'idle in transaction'")
         eventually(lambda: client.rows("SELECT count(*) FROM pg_stat_activity") == [[1]])
-
-
-def test_across_nodes(tmp_path: Path, pool: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Member, "keeps", lambda *_: True)
-    with ExitStack() as stack:
-        nodes: list[Nearby] = []
-        for number in (1, 2, 3):
-            nodes.append(Nearby(tmp_path / str(number), nodes[0].address if nodes else None))
-            stack.callback(nodes[-1].close)
-        eventually(lambda: are_equal(nodes[0], 3))
-        spread(nodes[0])
-        one, two, three = [stack.enter_context(phantomdb.connect(f"phantomdb://{node.address}")) for node in nodes]
-        one.sql(SETUP)
-
-        running = pool.submit(three.sql, SLEEP)
-        two.sql("SELECT pg_terminate_backend(?)", [pid_of(two, "node = 3 AND query LIKE '%report'")])
-        assert isinstance(running.exception(60), SessionTerminated)
-
-        def wait(isolation: Any, text: str) -> None:
-            with three.transaction(isolation=isolation) as transaction:
-                transaction.sql("SET LOCAL lock_timeout = '2min'")
-                transaction.sql(text)
-
-        for isolation, text in (("snapshot", LOCK), ("read committed", "UPDATE item SET n = n + 1"),
-                                ("snapshot", "SELECT pg_advisory_xact_lock(5)")):
-            holder = two.transaction(isolation=isolation)
-            holder.sql(text)
-            waiting = pool.submit(wait, isolation, text)
-            pid, held = pid_of(one, "node = 3 AND wait_event_type = 'Lock'"), pid_of(one, "state LIKE 'idle in%'")
-            assert one.sql("SELECT pg_blocking_pids(?)", [pid]).scalar() == [held]
-            assert one.sql("SELECT pg_terminate_backend(?, 60000)", [held]).scalar() is True
-            waiting.result(60)
-            with pytest.raises(PhantomError):
-                holder.sql("UPDATE item SET n = 100")
-            holder.rollback()
-        assert one.sql("SELECT n FROM item").scalar() == 1
-
-        mongo = stack.enter_context(pymongo.MongoClient(f"mongodb://{nodes[0].address}/?directConnection=true"))
-        mongo.main.item.distinct("n")
-        text = "SELECT node, calls FROM pg_stat_statements WHERE query = 'item.distinct'"
-        assert three.sql(text).fetchall() == [(1, 1)]
-        two.sql("SELECT pg_stat_statements_reset()")
-        assert three.sql(text).fetchall() == []

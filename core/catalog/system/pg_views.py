@@ -93,8 +93,8 @@ table("pg_catalog.pg_locks", """locktype text, database oid, relation oid, page 
     transactionid bigint, classid oid, objid oid, objsubid int, virtualtransaction text, pid int, mode text, granted
     bool, fastpath bool=f, waitstart timestamptz""")(partial(_of_activity, "locks"))
 table("pg_catalog.pg_stat_statements", """userid oid, dbid oid, toplevel bool=t, queryid bigint, query text, calls
-    bigint, total_exec_time float8, min_exec_time float8, max_exec_time float8, mean_exec_time float8, stddev_exec_time
-    float8, rows bigint, errors bigint, usename name, language text, node bigint""")(
+    bigint, total_exec_time double, min_exec_time double, max_exec_time double, mean_exec_time double, stddev_exec_time
+    double, rows bigint, errors bigint, usename name, language text, node bigint""")(
         partial(_of_activity, "statements"))
 
 
