@@ -140,11 +140,13 @@ def _locks(engine: QueryEngine) -> list[LockReport]:
     term, found = engine.store.term, []
     if not isinstance(term.locks, LockTable):
         return []
+    catalog = engine.tables.catalogs.as_of(0)
     for target, (key, owners) in enumerate(term.locks.listed()):
-        is_row = key[:1] == bytes([ROWS_PREFIX])
+        relation = int.from_bytes(key[1:1 + ID_BYTES])
+        is_row = key[:1] == bytes([ROWS_PREFIX]) and catalog.get(relation) is not None    # other keys begin alike
         kind = "tuple" if is_row else "transactionid" if key.startswith(END_OF) else "userlock"
         found += [LockReport(kind, target, id(owner), owner.pid if isinstance(owner, LockHolder) else 0, not place,
-                             relation=int.from_bytes(key[1:1 + ID_BYTES]) if is_row else 0)
+                             relation=relation if is_row else 0)
                   for place, owner in enumerate(owners)]
     targets: dict[object, int] = {}
     pids = advisory_pids(engine)
