@@ -1,4 +1,4 @@
-"""Sessions, locks and statements of all nodes: implements Nodes of core/activity/reports.py.
+"""Sessions, locks and statements of all nodes: implements Nodes of core/activity/messages.py.
 
 Only the root's leader has tables of locks. It knows a follower's owner by that follower's number for it, and the
 follower says in its own answer which session has that number.
@@ -16,7 +16,7 @@ from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.activity import reports
 from phantomdb.core.activity.backends import Backends
-from phantomdb.core.activity.reports import Report
+from phantomdb.core.activity.messages import Report
 from phantomdb.core.errors import PhantomError
 
 if TYPE_CHECKING:

@@ -3,7 +3,7 @@
     Session --- Backend --- the Statement that runs     backends.py
                    |            '--> when it ends: figures, log, trace     history.py, texts.py
                 Backends, one for each database
-                   '--> a Report of this node, joined with those of the others     reports.py
+                   '--> a Report of this node, joined with those of the others     reports.py, messages.py
                             '--> pg_stat_activity, pg_locks, pg_stat_statements, signals     views.py
 
 Compiled fast paths know nothing of all this: their statements are neither shown nor counted.

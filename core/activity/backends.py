@@ -9,15 +9,14 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, ParamSpec, TypeVar
 from weakref import WeakValueDictionary, ref
 
-from phantomdb.core.activity.history import History, Statement
+from phantomdb.core.activity.history import History, Statement, Watched
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import SessionTerminated, StatementCancelled
 
 if TYPE_CHECKING:
-    from phantomdb.core.activity.reports import Nodes
+    from phantomdb.core.activity.messages import Nodes
     from phantomdb.core.notifications.hub import Listener
-    from phantomdb.core.query.session_state import SessionState
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -64,22 +63,23 @@ class Backend:
     last: Statement | None = None
     transaction_started_s = 0.0
 
-    def __init__(self, session: SessionState) -> None:
+    def __init__(self, session: Watched, backends: Backends) -> None:
         self.number, self.started_s = next(_numbers) % _LARGEST + 1, time.time()
         self._sessions = [ref(session)]
-        self.all = session.engine.shared(Backends)
+        self.all = backends
         self.all.add(self)
 
     def connect(self, protocol: str, address: str | None, end: Callable[[PhantomError], object] | None = None) -> None:
         """Makes it a client's, until close()."""
         self.protocol, self.address, self.end, self.is_connected = protocol, address or "", end, True
 
-    def share_with(self, session: SessionState) -> None:
-        """Lets the session in which the client's transaction runs appear as this one."""
-        self._sessions, session.backend = [self._sessions[0], ref(session)], self
+    def shared_with(self, session: Watched) -> Backend:
+        """Itself, as the backend of the session in which the client's transaction runs."""
+        self._sessions = [self._sessions[0], ref(session)]
+        return self
 
     @property
-    def sessions(self) -> list[SessionState]:
+    def sessions(self) -> list[Watched]:
         return [session for reference in self._sessions if (session := reference()) is not None]
 
     def close(self) -> None:
@@ -89,7 +89,7 @@ class Backend:
 
     # ---------------------------------------------------------------- statements
 
-    def run(self, session: SessionState, language: str, text: str, function: Callable[P, T], *arguments: P.args,
+    def run(self, session: Watched, language: str, text: str, function: Callable[P, T], *arguments: P.args,
             **named: P.kwargs) -> T:
         """Calls `function` as a statement, or as a part of the one that runs. SessionTerminated."""
         if self.statement is not None:
@@ -109,14 +109,14 @@ class Backend:
         finally:
             self.finish(session, statement)
 
-    def begin(self, session: SessionState, language: str, text: str) -> Statement:
+    def begin(self, session: Watched, language: str, text: str) -> Statement:
         """For a frontend that cannot use run(). It must call finish()."""
         request = session.within
         session.within = cancellation = request or Cancellation()
         self.statement = statement = Statement(language, text, cancellation, request)
         return statement
 
-    def finish(self, session: SessionState, statement: Statement) -> None:
+    def finish(self, session: Watched, statement: Statement) -> None:
         if session.within is statement.cancellation:
             session.within = statement.request
         statement.duration_s, statement.report = time.perf_counter() - statement.clock_s, None
@@ -126,7 +126,7 @@ class Backend:
             self._let_go()
         self.all.history.note(statement, session, self)
 
-    def note_failure(self, session: SessionState, language: str, text: str, code: str) -> None:
+    def note_failure(self, session: Watched, language: str, text: str, code: str) -> None:
         """For what has failed outside of a statement: a text that cannot be read, a commit."""
         if self.statement is None:
             statement = self.begin(session, language, text)

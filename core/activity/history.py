@@ -4,13 +4,12 @@ from __future__ import annotations
 import sys
 import threading
 import time
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from phantomdb.core.activity.backends import Backend
-    from phantomdb.core.activity.reports import Report
+    from phantomdb.core.activity.messages import Report
+    from phantomdb.core.advisory_locks import AdvisoryHolder
     from phantomdb.core.query.cancellation import Cancellation
-    from phantomdb.core.query.session_state import SessionState
     from phantomdb.core.roles import AnyRole
 
 TEXT_MAX = 4096                          # characters that are kept of a statement
@@ -21,6 +20,32 @@ SLOW_S = 1.0
 UNREADABLE, UNREAD = frozenset({"syntax_error", "GRAPHQL_PARSE_FAILED"}), "(a text that could not be read)"
 LOGGER = "phantomdb.statements"
 Key = tuple[str, "AnyRole", bool, str, str, str]         # user, role, is_user, database, language, text
+
+
+class Watched(Protocol):
+    """A session."""
+
+    name: str
+    user: str
+    role: AnyRole
+    login: tuple[str, AnyRole]
+    settings: dict[str, str]
+    is_failed: bool
+    within: Cancellation | None
+    advisory_holder: AdvisoryHolder
+
+    @property
+    def in_transaction(self) -> bool: ...
+    def abandon(self) -> None: ...
+
+
+class Origin(Protocol):
+    """Its Backend."""
+
+    number: int
+    protocol: str
+    address: str
+    is_user: bool
 
 
 class Statement:
@@ -60,7 +85,7 @@ class History:
         self._recent: dict[Key, Figures] = {}
         self._normalized: dict[Key, Figures] = {}
 
-    def note(self, statement: Statement, session: SessionState, backend: Backend) -> None:
+    def note(self, statement: Statement, session: Watched, backend: Origin) -> None:
         user = "" if backend.is_user else session.user       # an application has too many to tell apart
         key = user, session.role, backend.is_user, session.name, statement.language, (
             UNREAD if statement.error in UNREADABLE else statement.text)
@@ -102,7 +127,7 @@ class History:
                 del known[key]
 
 
-def _log(statement: Statement, session: SessionState, backend: Backend) -> None:
+def _log(statement: Statement, session: Watched, backend: Origin) -> None:
     import logging
     log = logging.getLogger(LOGGER)
     if not log.isEnabledFor(logging.INFO):

@@ -1,12 +1,11 @@
-"""What one node knows of its sessions, locks and past statements, in a form that can travel to another."""
+"""Reads the sessions, locks and past statements of this node."""
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Protocol
-
-from msgspec import Struct
+from typing import TYPE_CHECKING
 
 from phantomdb.core.activity.backends import Backend, Backends
+from phantomdb.core.activity.messages import LockReport, Login, Report, SessionReport, StatementReport
 from phantomdb.core.activity.texts import printable
 from phantomdb.core.advisory_locks import AdvisoryLocks
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX
@@ -16,80 +15,6 @@ from phantomdb.core.storage.transactions import END_OF, LockHolder
 
 if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
-
-
-class Login(Struct, frozen=True):
-    """Whose something is. `is_user`: of an application's user."""
-
-    user: str
-    role: str
-    is_user: bool
-
-
-class SessionReport(Struct):
-    """Times are seconds since 1970; 0: there is none."""
-
-    pid: int
-    login: Login
-    database: str
-    application: str
-    protocol: str
-    address: str
-    state: str
-    started_s: float
-    transaction_started_s: float
-    statement_started_s: float = 0
-    changed_s: float = 0
-    language: str = ""
-    text: str = ""
-    node: int = 0
-
-
-class LockReport(Struct):
-    """A lock that is held or waited for. `target` is equal for the same lock, and tells nothing of a row's key. `owner`
-    has a meaning only at the node that grants the lock. `pid` 0: it is no session's."""
-
-    kind: str
-    target: int
-    owner: int
-    pid: int
-    is_granted: bool
-    is_shared: bool = False
-    relation: int = 0
-    database: str = ""
-    numbers: tuple[int, ...] = ()
-
-
-class StatementReport(Struct):
-    login: Login
-    database: str
-    language: str
-    text: str
-    calls: int
-    errors: int
-    rows: int
-    total_s: float
-    squares: float
-    min_s: float
-    max_s: float
-    node: int = 0
-
-
-class Report(Struct):
-    """`silent`: the nodes that have not answered."""
-
-    sessions: list[SessionReport] = []
-    locks: list[LockReport] = []
-    statements: list[StatementReport] = []
-    silent: list[int] = []
-
-
-class Nodes(Protocol):
-    """The nodes of a cluster, with this one."""
-
-    def report(self, *, of_statements: bool) -> Report: ...
-    def signal(self, node: int, pid: int, *, ends: bool) -> bool: ...
-    def reset(self) -> None: ...
 
 
 def report(engine: QueryEngine, *, of_statements: bool) -> Report:

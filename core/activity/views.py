@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core import stopping
 from phantomdb.core.access.rights import memberships
 from phantomdb.core.activity import reports, texts
-from phantomdb.core.activity.reports import Login, Report
+from phantomdb.core.activity.messages import Login, Report
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.query.errors import InsufficientPrivilege, InvalidParameterValue
 from phantomdb.core.query.notices import warning

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Literal, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core.activity.backends import Backend
+from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.advisory_locks import AdvisoryHolder
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.errors import RetryableConflict
@@ -108,7 +108,7 @@ class SessionState:
         self.only_executor: ExecutorName | None = None       # None: whichever fits
         self.is_read_only = False
         self.channels: frozenset[str] = frozenset()          # of LISTEN
-        self.backend = Backend(self)
+        self.backend = Backend(self, self.engine.shared(Backends))
         self.cancellation: Cancellation | None = None        # of the statement that runs
         self.within: Cancellation | None = None              # of the request that the statements belong to
         self.notices: list[str] = []                         # since the frontend has last cleared them

@@ -108,7 +108,7 @@ class SessionCalls(FileCalls):
             inner = self._inner = self.database.session(session.name, *session.login, session.settings.get(CLAIMS))
             if session.role != session.login[1]:             # after SET ROLE
                 inner.take_identity(session)
-            session.backend.share_with(inner)
+            inner.backend = session.backend.shared_with(inner)
         inner.within, self._is_inner_used = self._interruption, turn is not None     # it may wait for its turn
         transaction.use(inner)
         self.transaction, self._savepoints = transaction, []

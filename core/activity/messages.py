@@ -1,0 +1,80 @@
+"""What a node knows of its sessions, locks and past statements, in a form that can travel to another."""
+from __future__ import annotations
+
+from typing import Protocol
+
+from msgspec import Struct
+
+
+class Login(Struct, frozen=True):
+    """Whose something is. `is_user`: of an application's user."""
+
+    user: str
+    role: str
+    is_user: bool
+
+
+class SessionReport(Struct):
+    """Times are seconds since 1970; 0: there is none."""
+
+    pid: int
+    login: Login
+    database: str
+    application: str
+    protocol: str
+    address: str
+    state: str
+    started_s: float
+    transaction_started_s: float
+    statement_started_s: float = 0
+    changed_s: float = 0
+    language: str = ""
+    text: str = ""
+    node: int = 0
+
+
+class LockReport(Struct):
+    """A lock that is held or waited for. `target` is equal for the same lock, and tells nothing of a row's key. `owner`
+    has a meaning only at the node that grants the lock. `pid` 0: it is no session's."""
+
+    kind: str
+    target: int
+    owner: int
+    pid: int
+    is_granted: bool
+    is_shared: bool = False
+    relation: int = 0
+    database: str = ""
+    numbers: tuple[int, ...] = ()
+
+
+class StatementReport(Struct):
+    login: Login
+    database: str
+    language: str
+    text: str
+    calls: int
+    errors: int
+    rows: int
+    total_s: float
+    squares: float
+    min_s: float
+    max_s: float
+    node: int = 0
+
+
+class Report(Struct):
+    """`silent`: the nodes that have not answered."""
+
+    sessions: list[SessionReport] = []
+    locks: list[LockReport] = []
+    statements: list[StatementReport] = []
+    silent: list[int] = []
+
+
+class Nodes(Protocol):
+    """The nodes of a cluster, with this one."""
+
+    def report(self, *, of_statements: bool) -> Report: ...
+    def signal(self, node: int, pid: int, *, ends: bool) -> bool: ...
+    def reset(self) -> None: ...
