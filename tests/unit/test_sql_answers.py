@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from sql_tools import sql_database
 
-from phantomdb.core.query.errors import FeatureNotSupported, NumericTooWide, NumericValueOutOfRange, SyntaxFailure
+from phantomdb.core.query.errors import NumericTooWide, NumericValueOutOfRange, SyntaxFailure
 from phantomdb.frontends.sql.frontend import SqlSession
 
 
@@ -168,8 +168,7 @@ def test_functions_that_yield_rows_in_the_list_of_select(sql: SqlSession) -> Non
         (1, 1), (3, 1), (3, 2), (3, 3), (2, 1), (2, 2)]
     text = """SELECT jsonb_object_keys(j), k FROM (VALUES (1, '{"b": 1, "a": 2}'::jsonb), (2, '{}')) v(k, j)"""
     assert sql.execute(text).fetchall() == [("a", 1), ("b", 1)]
-    with pytest.raises(FeatureNotSupported, match="2 columns"):
-        sql.execute("SELECT jsonb_each('{\"a\": 1}')")
+    assert sql.execute("""SELECT jsonb_each('{"a": 1}')::text""").fetchall() == [("(a,1)",)]
 
 
 def test_a_window_without_from(sql: SqlSession) -> None:
