@@ -54,9 +54,10 @@ class SessionSequences:
             raise UndefinedObject(f'currval of sequence "{sequence.name}" is not yet defined in this session')
         return values[sequence.id]
 
-    def state(self, sequence: int) -> tuple[int, int, bool]:
-        """last_value, log_cnt and is_called of the sequence with this id."""
-        value, is_called = self._rows.sequences.current(self._allowed(self._rows.catalog.sequence(sequence), "select"))
+    def state(self, sequence: int, *others: str) -> tuple[int, int, bool]:
+        """last_value, log_cnt and is_called of the sequence with this id. It takes SELECT, or one of `others`."""
+        allowed = self._allowed(self._rows.catalog.sequence(sequence), "select", *others)
+        value, is_called = self._rows.sequences.current(allowed)
         return value, 0, is_called
 
     def last_value(self) -> int:

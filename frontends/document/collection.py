@@ -38,7 +38,7 @@ from phantomdb.frontends.document.errors import (
 from phantomdb.frontends.document.filters import TRUE, compile_filter
 from phantomdb.frontends.document.index_names import ID_INDEX, generated_name
 from phantomdb.frontends.document.indexes import definition, described, existing
-from phantomdb.frontends.document.names import check_name, find, renamed, table_in
+from phantomdb.frontends.document.names import check_name, find, is_listed, renamed, table_in
 from phantomdb.frontends.document.operations import Delete, FilterArgument, Insert, Outcome, Projection, Update
 from phantomdb.frontends.document.pipelines import Aggregation, writes
 from phantomdb.frontends.document.runner import CollectionRunner
@@ -443,7 +443,9 @@ class Collection:
         with self._runner.read_tables(session) as rows:
             core = self._runner.session(session)
             table = table_in(core, rows, self.name)
-            return CommandCursor([] if table is None else described(document_table(core.engine, table)))
+            if table is None or not is_listed(core, rows.catalog, table):
+                return CommandCursor([])
+            return CommandCursor(described(document_table(core.engine, table)))
 
     def index_information(self, session: Transaction | None = None, comment: Any = None) -> dict[str, Any]:
         """The indexes by name."""

@@ -128,4 +128,5 @@ def test_out_leaves_no_row_without_its_parent(db: Any) -> None:
 def test_a_role_is_told_only_of_its_collections(db: Any) -> None:
     db.sql("CREATE TABLE payroll (id int); CREATE TABLE contact (text text); GRANT INSERT (text) ON contact TO member")
     assert sorted(user(db).frontend("document").list_collection_names()) == ["contact", "note", "post", "share"]
+    assert [len(list(user(db).collection(name).list_indexes())) for name in ("payroll", "post")] == [0, 2]
     assert "payroll" in db.session(role="reader").frontend("document").list_collection_names()

@@ -356,3 +356,10 @@ def test_a_do_block_needs_the_rights_for_what_it_calls(db: Any, body: str) -> No
     for call in ("salt()", "private.pepper()"):
         assert state_of(user(db), f"DO $$ {body.format(call)} $$") == "42501"
     user(db).sql(f"DO $$ {body.format('both_used()')} $$")
+
+
+def test_pg_sequences_shows_the_values_that_the_role_may_know(db: Any) -> None:
+    db.sql("CREATE SEQUENCE a; CREATE SEQUENCE b; CREATE SEQUENCE c; SELECT nextval('a'), nextval('b'), nextval('c');"
+           "GRANT USAGE ON SEQUENCE a TO member; GRANT SELECT ON SEQUENCE b TO member")
+    assert ids(user(db), "SELECT last_value FROM pg_sequences ORDER BY sequencename") == [1, 1, None]
+    assert state_of(user(db), "SELECT last_value FROM a") == "42501"

@@ -52,8 +52,10 @@ def _indexes(context: VirtualContext) -> Iterator[Row]:
 
 
 def _last_value(sequence: Sequence) -> int | None:
-    value, _, is_called = current().sequences.state(sequence.id)
-    return value if is_called and not current_rights(lookup.catalog()).hides_figures_of(sequence) else None
+    if current_rights(lookup.catalog()).hides_figures_of(sequence):
+        return None
+    value, _, is_called = current().sequences.state(sequence.id, "usage")
+    return value if is_called else None
 
 
 @table("pg_catalog.pg_sequences", """schemaname name, sequencename name, sequenceowner name, data_type regtype,
