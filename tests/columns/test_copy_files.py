@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -16,6 +17,7 @@ from copied import ROWS, TOTAL, ask, by_copy, files_of, fill, made, ways
 import phantomdb
 from phantomdb.core.maintenance import repair
 from phantomdb.core.query.copies import files
+from phantomdb.core.query.vector import results
 from phantomdb.core.query.vector.connections import DuckConnection
 
 
@@ -81,6 +83,25 @@ def test_a_damaged_copy_is_made_anew(folder: Path, pattern: str, damage: Callabl
     assert len(files_of(folder)) == 3 and not path.exists()
 
 
+@pytest.mark.parametrize("is_recognized", [True, False])
+def test_damage_that_shows_only_in_a_scan(eager: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
+                                          is_recognized: bool) -> None:
+    """DuckDB reads the blocks of a column later than those that describe the table."""
+    text = "SELECT max(s || '') FROM t"
+    with phantomdb.open(tmp_path, durability="none") as db:
+        db.sql("CREATE TABLE t AS SELECT md5(i::text) || md5(i || '.') AS s FROM generate_series(1, 30000) AS g(i)")
+        rows = by_copy(db, text)
+    [path] = files_of(tmp_path, "*.duckdb")
+    data = bytearray(path.read_bytes())
+    data[len(data) // 2] ^= 1
+    path.write_bytes(data)
+    if not is_recognized:
+        monkeypatch.setattr(results, "_OF_STORAGE", re.compile("no such text"))
+    with phantomdb.open(tmp_path, durability="none") as db:
+        assert ask(db, text) == rows and "checksum" in db.stats()["column_copy_error"] and not path.exists()
+        assert by_copy(db, text) == rows and made(db) == 1
+
+
 def test_a_copy_of_another_history_is_not_believed(folder: Path, tmp_path: Path) -> None:
     """A backup has the same id and tables, and its later commits make the copy look up to date."""
     with phantomdb.open(folder, durability="none") as db:
@@ -123,6 +144,7 @@ FULL = """
 import resource, sys
 import phantomdb
 from phantomdb.core.query.copies import keeper, making
+from phantomdb.core.query.vector import results
 making.SMALL_BYTES, making.WAIT_S, keeper.SCANS, keeper.MOST_SCANS = -1, 600, 1, 1
 with phantomdb.open(sys.argv[1]) as db:
     def ask():
@@ -184,6 +206,7 @@ MEMORY = """
 import sys
 import phantomdb
 from phantomdb.core.query.copies import making
+from phantomdb.core.query.vector import results
 
 def now_and_peak():
     lines = open("/proc/self/status").read().splitlines()

@@ -63,7 +63,7 @@ class VectorExecutor:
         self._functions: VectorFunctions | None = None
         self._idle: list[DuckConnection] = []
         self._printed: Bounded[int, tuple[Query, Lowered]] = Bounded(PRINTED_QUERIES)      # by the query's id
-        self._wide: Bounded[int, Query] = Bounded(PRINTED_QUERIES)       # those whose decimals have needed 128 bits
+        self._wide: Bounded[int, Query] = Bounded(PRINTED_QUERIES)       # those whose first attempt has failed
         self._watchdog = Watchdog()
         self._watches: set[Watch] = set()                    # of statements that have not ended
         self._calls = Calls()
@@ -79,11 +79,14 @@ class VectorExecutor:
         StatementTooComplex; FeatureNotSupported; what `provider` raises; DatabaseClosed."""
         try:
             return self._run(query, parameters, provider, cancel, is_streamed=is_streamed, may_be_stored=True)
-        except StorageFailed:
+        except StorageFailed as failure:
             self._revive()
+            result = self._run(query, parameters, provider, cancel, is_streamed=is_streamed, may_be_stored=False)
+            if not is_streamed:                              # a stream may yet come to the same error
+                failure.blame_copies()
+            return result
         except _NeedsWidth:
             return self.run(query, parameters, provider, cancel=cancel)
-        return self._run(query, parameters, provider, cancel, is_streamed=is_streamed, may_be_stored=False)
 
     def _run(self, query: Query, parameters: Sequence[Value], provider: TableProvider, cancel: Cancellation | None, *,
              is_streamed: bool, may_be_stored: bool) -> VectorResult:

@@ -20,15 +20,23 @@ from phantomdb.core.query.vector.functions import translate
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core.query.vector.connections import DuckConnection
+    from phantomdb.core.query.vector.connections import DuckConnection, Holder
     from phantomdb.core.query.vector.watch import Calls, Watch
 
 # A reader of Arrow passes on only the text of DuckDB's error.
-_OF_STORAGE = re.compile(r"(?i)\b(IO|Fatal|Internal|Serialization|Catalog|Binder|Data ?Corruption) ?(Error|Exception)")
+_OF_STORAGE = re.compile(r"(?i)\b(IO|Fatal|Internal|Serialization|Catalog|Binder|Data ?Corruption) ?(Error|Exception)"
+                         r"|Corrupt database file")
 
 
 class StorageFailed(PhantomError):
     """DuckDB has failed in a way that a column copy may have caused. The statement can be run from the rows."""
+
+    holder: Holder | None = None                             # of its copies
+
+    def blame_copies(self) -> None:
+        """Call it when the statement has succeeded without them."""
+        if self.holder is not None:
+            self.holder.fail(self)
 
 
 def is_fatal(error: Exception) -> bool:
@@ -125,7 +133,9 @@ class VectorResult(ArrowRows):
         if type(translated) is PhantomError and (holder is not None or is_fatal(error)):
             if holder is not None and _OF_STORAGE.search(f"{type(error).__name__} {error}"):
                 holder.fail(error)
-            return StorageFailed(str(translated))
+            failure = StorageFailed(str(translated))
+            failure.holder = holder
+            return failure
         return translated
 
     def _next(self) -> pa.RecordBatch | None:
