@@ -196,7 +196,7 @@ def _finite_form(name: str, type_name: str) -> DuckForm:
     """DuckDB's form, which raises where a sum of finite floats became infinite."""
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         total = f"{name}({DISTINCT}{arguments[0]}{ORDER}){TAIL}"
-        was_infinite = f"bool_or(isinf({arguments[0]})){TAIL}"
+        was_infinite = f"(TRUE/*for FALSE*/ AND bool_or(isinf({arguments[0]})){TAIL})"       # vector/narrowing.py
 
         def check(names: Sequence[str]) -> str:
             value, infinite = names
