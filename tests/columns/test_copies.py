@@ -237,6 +237,25 @@ def test_products_that_need_more_than_64_bits(db: phantomdb.Database) -> None:
     assert db.queries.vector._wide
 
 
+def test_sums_of_floats_that_are_infinite_or_overflow(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE m (id int PRIMARY KEY, x float8); INSERT INTO m VALUES (1, 1e308), (2, 1)")
+    text, sql = "SELECT sum(x), avg(x) FILTER (WHERE id = 2), max(sum(x)) OVER () FROM m", session_of(db)
+    assert by_copy(db, text, sql) == [(1e308, 1.0, 1e308)] and not db.queries.vector._wide
+    db.sql("UPDATE m SET x = 'infinity' WHERE id = 2")
+    assert ask(db, text, sql) == [(float("inf"),) * 3] and db.queries.vector._wide
+    db.sql("UPDATE m SET x = 1e308")
+    with pytest.raises(phantomdb.PhantomError, match="overflow"):
+        ask(db, text)
+
+
+def test_a_lookup_in_a_small_table_reads_its_rows(db: phantomdb.Database) -> None:
+    """That takes less time than a statement of DuckDB."""
+    db.sql("INSERT INTO t SELECT i, 1, i::text FROM generate_series(3001, 8000) AS g(i)")
+    sql = session_of(db, None)
+    assert ways(db, "SELECT id FROM t WHERE s = '7000'", sql) == ["scan of t"]
+    assert "column copy" in ways(db, "SELECT sum(id) FROM t WHERE a = 1", sql)[0]
+
+
 def test_a_column_of_a_definition_that_was_rolled_back(db: phantomdb.Database) -> None:
     sql = session_of(db)
     for default, end in ((5, "ROLLBACK"), (7, "COMMIT")):

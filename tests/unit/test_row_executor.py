@@ -112,7 +112,7 @@ def test_the_access_that_is_taken(shop: SqlSession, bare: SqlSession, query: str
 @pytest.mark.parametrize(("query", "access"), [
     ("SELECT * FROM customer WHERE city > 'city 38' OR city IS NULL", "scan of customer"),       # NULLs are not in it
     ("SELECT id FROM orders WHERE total < 3", "scan of orders"),
-    ("SELECT id FROM orders WHERE state = 'done' AND total < 3", "columns of orders"),
+    ("SELECT id FROM orders WHERE state = 'done' AND total < 3", "scan of orders"),
     ("SELECT id FROM orders WHERE customer_id = floor(random() * 10)::int", "scan of orders"),
 ])
 def test_an_index_that_does_not_serve(shop: SqlSession, query: str, access: str) -> None:
@@ -191,7 +191,7 @@ def test_plans_follow_the_tables(shop: SqlSession) -> None:
         query = "SELECT a FROM t WHERE b = ?"
         for _ in range(3):
             assert sql.execute(query, (3,)).fetchall() == [(3,)] and "Executor: rows" in explained(sql, query, (3,))
-        sql.execute_many("INSERT INTO t VALUES (?, ?)", [(i, i) for i in range(6, 9000)])
+        sql.execute_many("INSERT INTO t VALUES (?, ?)", [(i, i) for i in range(6, 20_000)])
         assert "Executor: vector" in explained(sql, query, (3,))
         assert sql.execute(query, (3,)).fetchall() == [(3,)]
         sql.execute("CREATE INDEX t_b ON t (b)")

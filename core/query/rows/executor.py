@@ -45,6 +45,7 @@ Row = tuple[Any, ...]
 # since the vector executor reads all of them.
 MOST_COST = 4000.0
 TABLE_SHARE = 0.02
+MOST_REJECTED = 10_000                   # rows that plain comparisons drop while DuckDB would plan; they come on top
 READ_FACTOR = 4                          # a run gives up after reading this many times the rows of the limit
 OVERRUN_FACTOR = 2                       # a run that reads this many times its cost casts doubt on the estimates
 FILTER_FRACTION = 0.3                    # of the rows, assumed for a condition without statistics
@@ -90,7 +91,7 @@ def prepare(query: plan.Query, catalog: Catalog, engine: QueryEngine, core: Tran
     try:
         root = preparer.node(query.plan)
         most = MOST_COST + TABLE_SHARE * sum(figures.row_count for figures in preparer.known.values())
-        if root.cost + root.once > most and not is_forced:
+        if root.cost + root.once > most + min(root.rejected, MOST_REJECTED) * (1 + ROW_COST) and not is_forced:
             return None
         return RowPlan(preparer, root, int(READ_FACTOR * most) if preparer.may_give_up else None)
     except (NotForRows, RecursionError, StatementTooComplex):

@@ -65,10 +65,10 @@ class PhysicalNode:
     """A way to run a node of a plan. `columns`: its outputs; `order`: the order of its rows, as (column, is
     descending, NULLs first or None if there are none); `fixed`: columns with the same value in all rows; `once`: the
     part of the cost that arises only once if the node runs for each outer row; `skips`: it can skip rows without
-    reading them; `asks_groups`: see ahead.py."""
+    reading them; `asks_groups`: see ahead.py; `rejected`: the rows that its scans drop by plain comparisons."""
 
     __slots__ = ("asks_groups", "columns", "cost", "details", "fixed", "inputs", "make", "name", "once", "operator",
-                 "order", "rows", "skips")
+                 "order", "rejected", "rows", "skips")
 
     def __init__(self, name: str, make: Callable[[Assembly], Operator], columns: tuple[plan.Column, ...], rows: float,
                  cost: float, inputs: Sequence[PhysicalNode] = (),
@@ -77,6 +77,7 @@ class PhysicalNode:
         self.name, self.make, self.columns, self.rows, self.cost = name, make, columns, rows, cost
         self.inputs, self.details, self.order, self.fixed, self.skips = inputs, details, order, fixed, skips
         self.once: float = once + sum([physical.once for physical in inputs])
+        self.rejected: float = sum([physical.rejected for physical in inputs])
         self.asks_groups = False
         self.operator: Operator | None = None                # the operator created last
 

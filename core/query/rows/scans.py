@@ -24,6 +24,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.planning.access import Access, KeyColumn, candidates, key_column, order_match
 from phantomdb.core.query.planning.access_terms import Choice, document_values
+from phantomdb.core.query.planning.barriers import is_leakproof
 from phantomdb.core.query.planning.facts import ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.planning.optimizer import branches, conjuncts
 from phantomdb.core.query.rows.ahead import MOST_ROWS
@@ -250,6 +251,9 @@ class _Scan:
         physical = PhysicalNode(f"Scan on {self.table.name}", self._make, self.columns, rows, cost, subplans,
                                 lambda: self._details(more), self._known_order(access, direction or False),
                                 self._fixed_columns(access), skips=skips)
+        if index is None and self.trips is None and self.layout.expiry is None and access.rest and all(
+                map(is_leakproof, access.rest)) and not self.table.is_flexible:
+            physical.rejected = access.read_rows - rows
         physical.asks_groups = self._may_rehearse() and any(facts(condition).columns - {
             column.id for column in self.columns} for condition in self.conditions if condition not in access.rest)
         return physical
