@@ -19,9 +19,12 @@ from contextlib import suppress
 from contextvars import ContextVar
 from importlib.util import find_spec
 from typing import TYPE_CHECKING
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
+
+import msgspec
 
 from phantomdb.core.errors import InvalidArgument, PhantomError
+from phantomdb.core.roles import Role, role_named
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.server.admission.authentication import LOCAL, NO_KEYS_LEFT, Caller
 from phantomdb.server.failures import Forbidden
@@ -97,6 +100,24 @@ def tokens_of(options: ServerOptions) -> Tokens | None:
     return Tokens(options.jwt_keys, options)
 
 
+def run_as(caller: Caller, headers: Mapping[str, str]) -> Caller | PhantomError:
+    """An admin may take another role, and claims, for one request."""
+    name, claims = headers.get("phantomdb-role"), headers.get("phantomdb-claims")
+    if name is None and claims is None:
+        return caller
+    if caller.role is not Role.ADMIN:
+        return Forbidden("only an admin may run a request as another role")
+    if not name:
+        return InvalidArgument("the header PhantomDB-Role must name a role")
+    try:
+        if claims is not None:                               # headers are read as Latin-1
+            msgspec.json.decode(claims := claims.encode("latin-1").decode(), type=dict)
+    except (ValueError, RecursionError, msgspec.DecodeError):
+        return InvalidArgument("the header PhantomDB-Claims must be a JSON object")
+    role = role_named(unquote(name))
+    return caller._replace(name=str(role), role=role, claims=claims)
+
+
 class Callers:
     """The admission's keys, for the event loop. Keys are checked in `pool`."""
 
@@ -107,6 +128,10 @@ class Callers:
 
     async def of(self, client: str | None, headers: Mapping[str, str]) -> Caller | PhantomError:
         """The caller of a request, or the error to raise if the route needs a caller."""
+        caller = await self._sender(client, headers)
+        return caller if isinstance(caller, PhantomError) else run_as(caller, headers)
+
+    async def _sender(self, client: str | None, headers: Mapping[str, str]) -> Caller | PhantomError:
         kind, _, key = headers.get("authorization", "").partition(" ")
         try:
             if kind.lower() == "bearer" and key.strip():

@@ -7,10 +7,11 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Database, Schema, Table, View
+from phantomdb.core.catalog.objects import Database, Policy, Schema, Table, View
 from phantomdb.core.catalog.references import path_of, relations_from
-from phantomdb.core.catalog.system.definitions import index_definition
+from phantomdb.core.catalog.system.definitions import index_definition, trigger_definition
 from phantomdb.core.catalog.system.written import default_of, index_part
+from phantomdb.core.query.functions.quoting import quote_ident
 from phantomdb.core.query.planning.counts import row_count
 from phantomdb.server.json_values import encode
 from phantomdb.server.operations import JSON, Call, HttpOperation
@@ -51,6 +52,13 @@ class Reference(msgspec.Struct):
     target_columns: list[str]
 
 
+class Rule(msgspec.Struct):
+    """`definition`: what follows the name in the SQL that creates it."""
+
+    name: str
+    definition: str
+
+
 class Relation(msgspec.Struct):
     """A table, a collection or a view. `row_estimate`: None for a view."""
 
@@ -63,6 +71,10 @@ class Relation(msgspec.Struct):
     references: list[Reference] = []
     row_estimate: int | None = None
     comment: str = ""
+    checks: list[Rule] = []
+    triggers: list[Rule] = []
+    policies: list[Rule] = []
+    row_security: bool = False
 
 
 class CatalogDatabase(msgspec.Struct):
@@ -120,7 +132,17 @@ def _table(session: Session, catalog: Catalog, schema: Schema, table: Table) -> 
         "collection" if table.is_flexible else "table", schema.name, table.name, columns,
         [] if table.has_hidden_key else names(table, table.primary_key), indexes, references,
         row_count(session.engine, table) if (rights := session.limits(catalog)) is None or rights.sees_all(table)
-        else None, table.comment)
+        else None, table.comment, [Rule(check.name, f"CHECK ({check.condition.text})") for check in table.checks],
+        [Rule(trigger.name, trigger_definition(catalog, table, trigger, is_pretty=True).removeprefix(
+            f"CREATE TRIGGER {quote_ident(trigger.name)} ") + ("" if trigger.is_enabled else " -- disabled"))
+         for trigger in table.triggers], list(map(_policy, table.policies)), table.has_row_security)
+
+
+def _policy(policy: Policy) -> Rule:
+    return Rule(policy.name, " ".join(filter(None, [
+        "AS RESTRICTIVE" if policy.is_restrictive else "", f"FOR {policy.command.upper()} TO {', '.join(policy.roles)}",
+        "" if policy.using is None else f"USING ({policy.using.text})",
+        "" if policy.check is None else f"WITH CHECK ({policy.check.text})"])))
 
 
 OPERATIONS = (HttpOperation("GET", "/catalog", get, "Tables, collections and views, with columns, keys and indexes",

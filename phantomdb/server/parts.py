@@ -23,7 +23,7 @@ from starlette.routing import BaseRoute
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontends import frontend, installed
 from phantomdb.server import (backup,
-    catalog, console, documents, failures, files, graphql, health, metrics, pages, sql, transactions, wires,
+    catalog, console, documents, failures, files, graphql, health, key_list, metrics, pages, sql, transactions, wires,
 )
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.cluster import operations as cluster
@@ -49,7 +49,7 @@ CLIENT_LEFT = 499                    # nginx's status for this
 PARTS: tuple[RouteProvider, ...] = (console, graphql)     # in the order in which their routes are tried
 OPERATIONS = (*health.OPERATIONS, *sql.OPERATIONS, *pages.OPERATIONS, *catalog.OPERATIONS, *documents.OPERATIONS,
               *files.OPERATIONS, *transactions.OPERATIONS, *metrics.OPERATIONS, *backup.OPERATIONS,
-              *cluster.OPERATIONS)
+              *key_list.OPERATIONS, *cluster.OPERATIONS)
 
 
 def application(database: Database, options: ServerOptions | None = None,

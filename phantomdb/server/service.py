@@ -271,7 +271,7 @@ class RequestSession:
         self._service.require(reads_anywhere=near is not None, max_staleness_s=near or 0)
         lease, caller = self._lease, self._caller
         session = lease.session if lease is not None else self._service.database.session(
-            user=caller.name, role=caller.role, claims=None if caller.user is None else caller.user.claims)
+            user=caller.name, role=caller.role, claims=caller.claims if caller.user is None else caller.user.claims)
         session.within = self._cancellation
         session.backend.protocol, session.backend.address = "http", self._address
         try:

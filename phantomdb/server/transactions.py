@@ -58,7 +58,7 @@ async def begin(call: Call[Begin]) -> Response:
     duration_s = min(max(body.lease_s or service.options.transaction_lease_s, 0.1), longest_s)
 
     def work(_session: Session) -> Session:
-        session = service.database.session(user=caller.name, role=caller.role)
+        session = service.database.session(user=caller.name, role=caller.role, claims=caller.claims)
         session.begin(body.isolation, read_only=body.read_only)
         return session
 

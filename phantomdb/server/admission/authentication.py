@@ -26,12 +26,13 @@ log = logging.getLogger("phantomdb.server")
 
 class Caller(NamedTuple):
     """`name` is what current_user returns and the log shows. `key` is None for a local user, and for the `user` of an
-    application, who has come by a token or anonymously."""
+    application, who has come by a token or anonymously. `claims`: of an admin who runs as another role."""
 
     name: str
     role: AnyRole
     key: Key | None = None
     user: User | None = None
+    claims: str | None = None
 
     @property
     def is_reader(self) -> bool:
@@ -103,16 +104,18 @@ class Authenticator:
                 if not attempts[text]:
                     del attempts[text]
 
+    def all(self) -> list[Key]:
+        with self._mutex:
+            return [] if self._keys is None else self._keys.all()
+
     def offers_scram(self, user: str) -> bool:
         """Whether whoever gives this name can log in by SCRAM: it names a key with a verifier, or all keys have one."""
-        with self._mutex:
-            keys = [] if self._keys is None else self._keys.all()
+        keys = self.all()
         return all(key.scram for key in [key for key in keys if key.name == user] or keys)
 
     def by_proof(self, exchange: Exchange) -> Caller:
         """Raises Unauthorized."""
-        with self._mutex:
-            keys = [] if self._keys is None else self._keys.all()
+        keys = self.all()
         for key in keys:
             if key.scram and exchange.proves(key.scram):
                 return _caller(key)

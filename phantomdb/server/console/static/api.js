@@ -34,11 +34,14 @@ export class Failure extends Error {
 
 const KEY = "phantomdb.key"
 export const key = () => sessionStorage.getItem(KEY)
-let asking = null
+let asking = null, identity = {}
+
+/** Sets the headers with which later requests run as another role. The catalog stays the key's own. */
+export const runAs = headers => { identity = headers }
 
 /** The response to a request; a text or file body is sent unchanged. Throws Failure or AbortError. */
 async function send(method, path, body, signal, accept = "application/json") {
-    const headers = {Accept: accept}, isFile = body instanceof Blob
+    const headers = {Accept: accept, ...path !== "/catalog" && identity}, isFile = body instanceof Blob
     if (body !== undefined) headers["Content-Type"] = isFile ? "application/octet-stream" : "application/json"
     if (key()) headers.Authorization = `Bearer ${key()}`
     let response

@@ -14,7 +14,29 @@ const fetcher = GraphiQL.createFetcher({
     }),
 })
 
+const TYPE = "kind name ofType { kind name ofType { kind name ofType { kind name } } }"
+const named = type => type.ofType ? named(type.ofType) : type
+
+/** The first rows of the first table that the caller may read, or else a query that every schema answers. */
+async function firstQuery() {
+    const ask = async query => (await (await fetch(url, {method: "POST", body: JSON.stringify({query}),
+        headers: {"Content-Type": "application/json", ...key() && {Authorization: `Bearer ${key()}`}}})).json()).data
+    const fieldsOf = async name =>
+        (await ask(`{ __type(name: "${name}") { fields { name args { name type { kind } } type { ${TYPE} } } } }`))
+            .__type.fields.filter(field => field.args.every(({type}) => type.kind !== "NON_NULL"))
+    try {
+        const list = (await fieldsOf("Query")).find(({args, type}) => args.some(({name}) => name === "limit")
+            && (type.ofType ?? type).kind === "LIST")
+        const columns = (await fieldsOf(named(list.type).name)).filter(({type}) => named(type).kind !== "OBJECT")
+        const names = columns.slice(0, 6).map(({name}) => name).join("\n    ") || "__typename"
+        return `{\n  ${list.name}(limit: 10) {\n    ${names}\n  }\n}\n`
+    } catch {
+        return "{\n  __typename\n}\n"
+    }
+}
+
+const first = await firstQuery()
 ReactDOM.createRoot(document.getElementById("graphiql")).render(React.createElement(GraphiQL, {
     fetcher,
-    defaultQuery: "# The schema is at the left.\n# Ctrl-Space completes, Ctrl-Enter runs.\n\n{\n  \n}\n",
+    defaultQuery: `# The schema is at the left.\n# Ctrl-Space completes, Ctrl-Enter runs.\n\n${first}`,
 }, React.createElement(GraphiQL.Logo, {}, React.createElement("a", {href: "./"}, "PhantomDB"))))

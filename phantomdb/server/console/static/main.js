@@ -1,6 +1,7 @@
 // The console: a page for queries, and one for each table and collection. The address says which is shown, and how.
 //
 //     #/query?language=sql&text=...        #/data/DATABASE/SCHEMA/NAME?filter=...        #/nodes        view.js
+//     #/server/activity
 
 import {Catalog, CatalogList, addressOf} from "./catalog.js"
 import {DataPage} from "./data.js"
@@ -8,6 +9,7 @@ import {dialog, element, remembered} from "./dom.js"
 import {NewPage} from "./new.js"
 import {nodes, NodesPage} from "./nodes.js"
 import {QueryPage} from "./query.js"
+import {ServerPage} from "./server.js"
 
 const page = document.getElementById("page")
 const catalog = new Catalog()
@@ -23,6 +25,7 @@ const PAGES = {
     new: () => new NewPage(catalog),
     nodes: () => new NodesPage(),
     query: () => queries ??= new QueryPage(catalog),
+    server: ([name]) => new ServerPage(name),
 }
 
 function route() {

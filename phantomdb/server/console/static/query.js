@@ -6,6 +6,7 @@
 import {Failure, onlyReading, request, runSql} from "./api.js"
 import {announce, button, dialog, element, remembered} from "./dom.js"
 import {Editor} from "./editor.js"
+import {Identity} from "./identity.js"
 import {overview} from "./overview.js"
 import {asRows, showAnswer} from "./results.js"
 
@@ -37,15 +38,19 @@ export class QueryPage {
         this.problem = element("p", {class: "problem", role: "alert"})
         this.answer = element("div", {class: "answers"})
         this.upper = element("div", {class: "upper"}, this.editor.element, this.problem)
+        this.identity = new Identity()
         const bar = element("div", {class: "bar"}, this.languages, this.runs, this.plans,
-            button("History", () => this.history(), {title: "Alt-H"}))
+            button("History", () => this.history(), {title: "Alt-H"}), this.identity.element)
         this.element = element("div", {class: "query"}, element("h1", {class: "unseen"}, "Query"), bar, this.upper,
             divider(this.upper), this.answer)
         this.view = {}
         this.speak(remembered.get("language", "sql"))
     }
 
+    leave() { this.identity.apply(false) }
+
     show(search) {
+        this.identity.apply(true)
         document.title = "Query · PhantomDB"
         this.editor.focus()
         const parameters = new URLSearchParams(search)
@@ -124,7 +129,8 @@ export class QueryPage {
         this.#address(text, plans)
         const {signal} = running, show = answer => { if (!signal.aborted) this.#show(answer) }
         try {
-            const answer = await RUN[this.language](text, {plans, onlyReads, signal, show, catalog: this.catalog})
+            const answer = await RUN[this.language](text,
+                {plans, onlyReads, signal, show, catalog: this.catalog, role: this.identity.role})
             if (answer) show(answer)
         } catch (error) {
             if (error.name === "AbortError") announce("Stopped")
@@ -222,9 +228,10 @@ const RUN = {
         })
     },
 
-    async graphql(text, {onlyReads, signal, show}) {
+    async graphql(text, {onlyReads, signal, show, role}) {
         if (onlyReads && /\bmutation\b/.test(text)) throw new Error(WAITS)
         if (/^\s*subscription\b/.test(text)) {                 // until "Stop"
+            if (role) throw new Error("A subscription cannot run as another role. Try it as a query.")
             const {subscribe} = await import("./live.js")
             const stopped = new Promise((_resolve, reject) => signal.addEventListener("abort",
                 () => reject(new DOMException("", "AbortError"))))

@@ -1,11 +1,12 @@
-// The structure of a table: columns, indexes, references.
+// The structure of a table: columns, indexes, references, checks, triggers, policies.
 
 import {element} from "./dom.js"
+import {titledTable as table} from "./tables.js"
 
-export function structure({columns, primary_key: key, indexes, references, comment}) {
-    const table = (title, heads, lines) => lines.length > 0 && [element("h2", {}, title), element("table", {},
-        element("thead", {}, element("tr", {}, heads.map(head => element("th", {scope: "col"}, head)))),
-        element("tbody", {}, lines.map(line => element("tr", {}, line.map(cell => element("td", {}, cell ?? ""))))))]
+export function structure({columns, primary_key: key, indexes, references, comment, checks, triggers, policies,
+    row_security: hasRowSecurity}) {
+    const rules = (title, list, empty) =>
+        table(title, ["Name", "Definition"], list.map(rule => [rule.name, rule.definition]), empty)
     return element("div", {class: "structure", tabindex: 0, role: "region", "aria-label": "Structure"},
         comment && element("p", {}, comment),
         table("Columns", ["Name", "Type", "Rules", "Default", "Comment"], columns.map(column => [
@@ -16,5 +17,8 @@ export function structure({columns, primary_key: key, indexes, references, comme
             [index.unique && "unique", index.state && index.state !== "public" && `being built: ${index.state}`]
                 .filter(Boolean).join(", ")])),
         table("References", ["From", "To"], references.map(reference => [reference.columns.join(", "),
-            `${reference.target} (${reference.target_columns.join(", ")})`])))
+            `${reference.target} (${reference.target_columns.join(", ")})`])),
+        rules("Checks", checks), rules("Triggers", triggers),
+        rules(hasRowSecurity ? "Policies" : "Policies, without effect: row security is off", policies,
+            hasRowSecurity && "Row security is on, and there is no policy: roles that obey it see no rows."))
 }

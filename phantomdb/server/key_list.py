@@ -1,0 +1,30 @@
+"""GET /keys: the names and roles of the keys. Only `phantomdb keys`, on the server's machine, changes them."""
+from __future__ import annotations
+
+from datetime import datetime
+
+import msgspec
+from starlette.responses import Response
+
+from phantomdb.core.query.session_state import require
+from phantomdb.core.roles import Role
+from phantomdb.server.operations import Call, HttpOperation, json_response
+
+
+class ListedKey(msgspec.Struct):
+    name: str
+    role: str
+    created: datetime
+
+
+class Keys(msgspec.Struct):
+    keys: list[ListedKey]
+
+
+async def get(call: Call[None]) -> Response:
+    require(call.service.caller(call.request).role, Role.ADMIN, "list the keys")
+    keys = call.service.admission.keys.all()
+    return json_response(Keys([ListedKey(key.name, key.role, key.created) for key in keys]))
+
+
+OPERATIONS = (HttpOperation("GET", "/keys", get, "The names and roles of the keys", answer=Keys),)
