@@ -27,7 +27,8 @@ async function firstQuery() {
     try {
         const list = (await fieldsOf("Query")).find(({args, type}) => args.some(({name}) => name === "limit")
             && (type.ofType ?? type).kind === "LIST")
-        const columns = (await fieldsOf(named(list.type).name)).filter(({type}) => named(type).kind !== "OBJECT")
+        const columns = (await fieldsOf(named(list.type).name))
+            .filter(({name, type}) => name !== "_nodeId" && named(type).kind !== "OBJECT")
         const names = columns.slice(0, 6).map(({name}) => name).join("\n    ") || "__typename"
         return `{\n  ${list.name}(limit: 10) {\n    ${names}\n  }\n}\n`
     } catch {
