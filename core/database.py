@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.upkeep import NO_UPKEEP
-from phantomdb.core.errors import DatabaseClosed, PhantomError
+from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError
 from phantomdb.core.instead import DATABASE, KEY_VALUE, hide, lead, missing
 from phantomdb.core.instance import KV_PREFIX, Use, use
 from phantomdb.core.storage.transactions import Isolation, run
@@ -23,6 +23,8 @@ from phantomdb.core.storage.timestamps import AsOf, timestamp_of
 from phantomdb.core.transactions import Transaction
 
 if TYPE_CHECKING:
+    from opentelemetry.trace import TracerProvider
+
     from phantomdb.core.frontend_types import GraphqlResponse
     from phantomdb.core.notifications.hub import Listener
     from phantomdb.core.query.engine import QueryEngine
@@ -228,6 +230,16 @@ class Database(Resource):
             result.update(column_copies=[], column_copy_bytes=0, column_copies_made=0, column_copy_error=None)
         result.update(shortcuts=self._instance.shortcuts.are_on, slow_paths=dict(self._instance.shortcuts.counts))
         return result
+
+    def trace(self, provider: TracerProvider | None = None) -> None:
+        """From now on each statement off the fast paths is a span of OpenTelemetry (docs/monitoring.md). The default
+        `provider` is the program's global one."""
+        from phantomdb.core.activity.backends import Backends
+        try:
+            from phantomdb.core.activity.traces import Spans
+        except ImportError:
+            raise InvalidArgument("traces need OpenTelemetry: pip install 'phantomdb[traces]'") from None
+        self.queries.shared(Backends).history.trace = Spans(provider)
 
     def sync(self) -> None:
         """Waits until everything committed so far is on disk, whatever the `durability` option says."""

@@ -52,6 +52,7 @@ class Backend:
     # A server sets these. Any thread may call `end`, which ends the connection and with it the transaction, and `wake`,
     # which says that `listener` may have more; only a protocol that can tell its client things unasked has `wake`.
     protocol, address = "embedded", ""
+    trace_parent = ""                                        # the header of that name
     is_connected = False                                     # it is listed while it is idle, too
     end: Callable[[PhantomError], object] | None = None
     wake: Callable[[], None] | None = None
@@ -98,7 +99,8 @@ class Backend:
         try:
             self.require_alive()
             result = function(*arguments, **named)
-            statement.rows = getattr(result, "row_count", 0) if language == "sql" else 0
+            if language == "sql":
+                statement.rows = getattr(result, "row_count", statement.rows)
             return result
         except BaseException as error:
             if self.is_terminated and isinstance(error, StatementCancelled):
@@ -125,6 +127,11 @@ class Backend:
             self.is_terminated = statement.error != SessionTerminated.code
             self._let_go()
         self.all.history.note(statement, session, self)
+
+    def note_rows(self, count: int) -> None:
+        """For a statement whose outcome is not a Result."""
+        if self.statement is not None:
+            self.statement.rows = count
 
     def note_failure(self, session: Watched, language: str, text: str, code: str) -> None:
         """For what has failed outside of a statement: a text that cannot be read, a commit."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 import sys
 import threading
 import time
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
@@ -45,6 +46,7 @@ class Origin(Protocol):
     number: int
     protocol: str
     address: str
+    trace_parent: str
     is_user: bool
 
 
@@ -81,6 +83,7 @@ class History:
 
     def __init__(self) -> None:
         self.slow_s = SLOW_S
+        self.trace: Callable[[Statement, Watched, Origin], None] | None = None
         self._mutex = threading.RLock()                      # a finalizer may close a session, which runs a statement
         self._recent: dict[Key, Figures] = {}
         self._normalized: dict[Key, Figures] = {}
@@ -103,6 +106,8 @@ class History:
                 figures.total_s += duration_s
                 figures.squares += duration_s * duration_s
                 figures.min_s, figures.max_s = min(figures.min_s, duration_s), max(figures.max_s, duration_s)
+        if self.trace is not None:
+            self.trace(statement, session, backend)
         # Nobody listens to a module that nobody has imported.
         if (statement.error or statement.changes_definitions or duration_s >= self.slow_s) and "logging" in sys.modules:
             _log(statement, session, backend)

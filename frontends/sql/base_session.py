@@ -85,13 +85,18 @@ class BaseSqlSession(ABC):
                 raise SyntaxFailure("one statement is expected here")
             statement = statements[0]
         if statement.kind == "SelectStmt" and not statement.is_select_into:
+            def counted(rows: RowStream) -> T:
+                outcome = use(rows)
+                self.session.backend.note_rows(getattr(rows, "row_count", 0))
+                return outcome
+
             def work(bound: BoundStatement) -> T:
                 self.session.engine.shortcuts.missed("sql_streamed")
                 values = parameter_values(bound.keys, parameters)
                 if isinstance(bound.statement, plan.Query) and bound.statement.locks is None:
-                    return self.session.stream(bound.statement, values, use, bound.version)
+                    return self.session.stream(bound.statement, values, counted, bound.version)
                 result = self.session.execute(bound.statement, values, bound.tag, bound.used, bound.version)
-                return use(_with_rows(result))
+                return counted(_with_rows(result))
 
             return self.session.backend.run(self.session, "sql", self._sent or statement.text, self.bound, statement,
                                             parameters, work)

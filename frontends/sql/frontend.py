@@ -180,7 +180,13 @@ class SqlSession(KnownTexts, BaseSqlSession):
         if isinstance(fast, FastChange) and (
                 changed := fast.run_many(self.session, rows)) is not None:                 # type: ignore[arg-type]
             return changed
-        return self.session.backend.run(self.session, "sql", text, self._execute_many, statements[0], rows, key)
+
+        def counted() -> int:
+            count = self._execute_many(statements[0], rows, key)
+            self.session.backend.note_rows(count)
+            return count
+
+        return self.session.backend.run(self.session, "sql", text, counted)
 
     def _execute_many(self, statement: parse.Statement, rows: Sequence[Parameters], key: tuple[Any, ...] | None) -> int:
         if (typical := representative(rows)) is None:

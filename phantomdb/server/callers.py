@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from phantomdb.server.users.tokens import Tokens
 
 ADDRESS: ContextVar[str] = ContextVar("address", default="")         # of the client, in its request's task
+TRACE_PARENT: ContextVar[str] = ContextVar("trace_parent", default="")
 _NO_KEY = "this server requires a key: Authorization: Bearer KEY"
 _NO_TOKEN = "this server requires a token or a key: Authorization: Bearer TOKEN"
 

@@ -22,7 +22,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.protocol.errors import Overloaded
 from phantomdb.server import failures
 from phantomdb.server.admission.authentication import Caller
-from phantomdb.server.callers import ADDRESS
+from phantomdb.server.callers import ADDRESS, TRACE_PARENT
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service
@@ -49,6 +49,8 @@ class Guard:
         caller = await self._service.callers.of(self._address(scope, headers), headers)
         scope.setdefault("state", {})["caller"] = caller
         ADDRESS.set(client[0] if client else "")
+        if self._service.options.traces is not None:
+            TRACE_PARENT.set(headers.get("traceparent", ""))
         if scope["type"] != "http":
             await self._app(scope, receive, send)
             return

@@ -63,6 +63,7 @@ class ServerOptions(Declared):
         3600.0, 0.1, _DAY_S, "seconds", "the longest lease that a transaction may ask for")
 
     slow_statement_s: float = number(1.0, 0.0, _DAY_S, "seconds", "a statement that takes so long is logged")
+    traces: str | None = text("exporter", "where spans of OpenTelemetry go: otlp or console")
 
     lease_reads: bool = flag(
         True, "whether a cluster's leader trusts its clock when it answers reads; turn it off on machines that suspend")

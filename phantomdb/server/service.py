@@ -33,7 +33,7 @@ from phantomdb.core.stopping import thread
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.quotas import Capacity, Place, Quota
 from phantomdb.server.admission.turns import Turn
-from phantomdb.server.callers import ADDRESS, Callers
+from phantomdb.server.callers import ADDRESS, TRACE_PARENT, Callers
 from phantomdb.server.cluster.request_term import in_term
 from phantomdb.server.failures import Forbidden
 from phantomdb.server.leases import Lease, Leases
@@ -76,6 +76,11 @@ class Service:
         self.database, self.admission = database, admission
         self.options, self.limits = admission.options, admission.http
         database.queries.shared(Backends).history.slow_s = self.options.slow_statement_s
+        self._traces = None
+        if self.options.traces is not None:
+            from phantomdb.server.traces import provider_for
+            self._traces = provider_for(self.options.traces)
+            database.trace(self._traces)
         self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-request")
         self.callers = Callers(admission, self.pool)
         self._allowances = Allowances(self.options)
@@ -250,6 +255,8 @@ class Service:
         await asyncio.to_thread(self.pool.shutdown)
         for session in sessions:
             session.close()
+        if self._traces is not None:
+            await asyncio.to_thread(self._traces.shutdown)
 
 
 class RequestSession:
@@ -257,7 +264,7 @@ class RequestSession:
 
     def __init__(self, service: Service, caller: Caller, lease: Lease | None, cancellation: Cancellation) -> None:
         self._service, self._caller, self._lease = service, caller, lease
-        self._cancellation, self._address = cancellation, ADDRESS.get()
+        self._cancellation, self._address, self._trace_parent = cancellation, ADDRESS.get(), TRACE_PARENT.get()
         self._max_staleness_s, self._term = MAX_STALENESS_S.get(), TERM.get()        # read in the request's task
         if lease is not None:
             service.leases.take(lease)
@@ -274,6 +281,7 @@ class RequestSession:
             user=caller.name, role=caller.role, claims=caller.claims if caller.user is None else caller.user.claims)
         session.within = self._cancellation
         session.backend.protocol, session.backend.address = "http", self._address
+        session.backend.trace_parent = self._trace_parent
         try:
             # for reads outside a statement, such as a document cursor's
             with (in_term(self._term, session, self._cancellation),

@@ -49,6 +49,14 @@ def test_runs_are_summed_up(db: phantomdb.Database, monkeypatch: pytest.MonkeyPa
     assert db.sql("SELECT count(*) FROM pg_stat_statements").scalar() == 10
 
 
+def test_rows_of_streams_and_batches_are_counted(db: phantomdb.Database) -> None:
+    sql = db.frontend("sql")
+    sql.execute_many("INSERT INTO note (id) VALUES (?)", [[2], [3]])
+    sql.run_with("SELECT body FROM note", (), lambda rows: rows.fetchmany(10))
+    assert db.sql("SELECT rows FROM pg_stat_statements WHERE query IN (?, ?) ORDER BY query",
+                  ["INSERT INTO note (id) VALUES ($1)", "SELECT body FROM note"]).fetchall() == [(2,), (3,)]
+
+
 def test_the_log_has_codes_and_no_values(db: phantomdb.Database, caplog: pytest.LogCaptureFixture,
                                          monkeypatch: pytest.MonkeyPatch) -> None:
     log = logging.getLogger(history.LOGGER)

@@ -1,0 +1,42 @@
+"""A span of OpenTelemetry for each statement, with the attributes that its conventions have for databases."""
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING
+
+from opentelemetry import propagate, trace
+
+from phantomdb.core.activity.history import UNREADABLE
+from phantomdb.core.activity.texts import normalized
+from phantomdb.core.version import __version__
+
+if TYPE_CHECKING:
+    from phantomdb.core.activity.history import Origin, Statement, Watched
+
+_FIRST_WORD = re.compile(r"[\w.-]+")
+
+
+class Spans:
+    """`provider` None: the program's global one."""
+
+    def __init__(self, provider: trace.TracerProvider | None) -> None:
+        self._tracer = trace.get_tracer("phantomdb", __version__, provider)
+
+    def __call__(self, statement: Statement, session: Watched, backend: Origin) -> None:
+        """Called in the statement's thread when it has ended, so a span that is open there becomes the parent."""
+        parent = propagate.extract({"traceparent": backend.trace_parent}) if backend.trace_parent else None
+        span = self._tracer.start_span(statement.language, parent, start_time=int(statement.started_s * 1e9))
+        if span.is_recording():
+            span.set_attributes({
+                "db.system.name": "phantomdb", "db.namespace": session.name, "phantomdb.language": statement.language,
+                "phantomdb.protocol": backend.protocol, "phantomdb.role": str(session.role),
+                "phantomdb.pid": backend.number})
+            if statement.error not in UNREADABLE:
+                text = normalized(statement.language, statement.text)
+                span.set_attribute("db.query.text", text)
+                if word := _FIRST_WORD.match(text):
+                    span.update_name(word[0].upper() if statement.language == "sql" else word[0])
+            if statement.error:
+                span.set_attribute("error.type", statement.error)
+                span.set_status(trace.StatusCode.ERROR)
+        span.end(int((statement.started_s + statement.duration_s) * 1e9))
