@@ -34,6 +34,9 @@ POLL_S = 0.02
 class NoRoom(Exception):
     """The copy would take the disk's reserve, or more than query_temporary_bytes."""
 
+    def __str__(self) -> str:
+        return "the copy would leave too little of the disk, or of query_temporary_bytes, free"
+
 
 class Making:
     """A copy on its way. `asked`: the columns that queries have read."""
