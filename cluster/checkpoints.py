@@ -117,6 +117,12 @@ class Fetch:
         self._moved = float("-inf")                          # time of the last progress or retry
         self._arrived = 0.0                                  # when the last piece did
 
+    @property
+    def progress(self) -> tuple[int, int] | None:
+        """The bytes that have arrived, and all. Any thread may ask."""
+        checkpoint = self.checkpoint
+        return None if checkpoint is None else (sum(self._there), sum(file.size for file in checkpoint.files))
+
     def tick(self, now: float) -> list[Request]:
         """Repeat the requests that have timed out."""
         if self.is_done or now < self._moved + self.retry_s:

@@ -34,6 +34,11 @@ class Copying:
         self._thread: threading.Thread | None = None
         self._is_stopped = False
 
+    @property
+    def progress(self) -> tuple[int, int] | None:
+        fetch = self._fetch
+        return None if fetch is None else fetch.progress
+
     def receive(self, message: CheckpointMessage) -> None:
         self._messages.put(message)
         self._start()

@@ -43,6 +43,7 @@ class ReplicaReport(Struct, frozen=True, array_like=True):
     differs: bool = False            # only from the leader: the replicas' data differs, and none has a majority
     members: Members | None = None   # only from the leader: the committed ones
     current: tuple[Number, ...] = () # only from the leader: the replicas that take its new entries, itself included
+    copying: tuple[Number, Number] | None = None             # bytes of a checkpoint: those that have arrived, and all
 
 
 class Report(Struct, frozen=True, array_like=True):
@@ -52,3 +53,4 @@ class Report(Struct, frozen=True, array_like=True):
     map_version: Number
     replicas: Annotated[tuple[ReplicaReport, ...], Meta(max_length=TREES)]
     root_bytes: Number = 0
+    problem: str = ""                # why it cannot make or remove a replica

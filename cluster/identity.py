@@ -31,6 +31,7 @@ class Location(Struct, frozen=True):
     http: str                            # a URL
     version: int = 1
     format: int = 1                      # the newest format that it reads: members.py
+    zone: str = ""                       # nodes of one zone may fail together
 
 
 class Identity(Struct):
@@ -57,6 +58,9 @@ class Identity(Struct):
             self.cluster if keys.generation == 1 and pair == keys.previous else
             hmac.new(pair.secret, self.cluster.encode(), "sha256").hexdigest() for pair in keys.all)
 
+    def zones(self) -> dict[int, str]:
+        return {location.replica: location.zone for location in list(self.locations.values()) if location.zone}
+
     def accepts(self, password: object) -> bool:
         return any(hmac.compare_digest(str(password).encode(), known.encode()) for known in self.passwords)
 
@@ -69,15 +73,19 @@ class Identity(Struct):
         before = dict(self.locations)
         for location in msgspec.msgpack.decode(data, type=list[Location]):
             known = self.locations.get(location.replica)
-            if location.replica != self.replica and (known is None or known.version < location.version):
+            # A node of an older release passes a location on without its zone.
+            if location.replica != self.replica and (
+                    known is None or (known.version, known.zone) < (location.version, location.zone)):
                 self.locations[location.replica] = location
         return self.locations != before
 
-    def move(self, peer: str, client: str, http: str) -> Location:
-        """Set this node's own addresses."""
+    def move(self, peer: str, client: str, http: str, zone: str | None = None) -> Location:
+        """Set this node's own addresses. With None its zone stays."""
         known = self.locations.get(self.replica)
         version = 1 if known is None else known.version
-        own = Location(self.replica, self.owner, peer, client, http, version, members.FORMAT)
+        if zone is None:
+            zone = "" if known is None else known.zone
+        own = Location(self.replica, self.owner, peer, client, http, version, members.FORMAT, zone)
         if known not in (None, own):
             own = msgspec.structs.replace(own, version=version + 1)
         self.locations[self.replica] = own

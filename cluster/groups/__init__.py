@@ -1,6 +1,6 @@
 """The groups that hold spread tables: docs/cluster.md. Each is one more replicated store, on some of the nodes.
 
-    the root's leader   placement.py --> map.py, a row of the root
+    the root's leader   view.py --> placement.py, balancer.py, orders.py --> map.py, a row of the root
     each node           the map --> keeper.py opens and removes replicas (folders.py, budgets.py) --> reports.py
     a group's leader    the map --> steering.py changes members, and hands over
 

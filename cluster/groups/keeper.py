@@ -4,20 +4,22 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from phantomdb.cluster.frames import ReplicaReport, Report
 from phantomdb.cluster.groups import map as maps
-from phantomdb.cluster.groups import placement, steering
+from phantomdb.cluster.groups import balancer, placement, steering
 from phantomdb.cluster.groups.folders import Folders, Made
 from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
-from phantomdb.cluster.groups.reports import Reports
+from phantomdb.cluster.groups.reports import KNOWN_S, Reports
 from phantomdb.cluster.groups.stores import GroupStores, bytes_of
+from phantomdb.cluster.groups.view import Led, View
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.members import node_of
@@ -38,10 +40,11 @@ log = logging.getLogger("phantomdb.cluster")
 
 class Groups:
     """Its life: open(), the node's start(), start(), stop(), the node's stop(), close(). `failed` gets an error
-    after which the node cannot go on."""
+    after which the node cannot go on. `zones` gives those of the nodes."""
 
-    def __init__(self, node: Node, folders: Folders, failed: Callable[[BaseException], object]) -> None:
-        self.node, self.folders, self._failed = node, folders, failed
+    def __init__(self, node: Node, folders: Folders, failed: Callable[[BaseException], object],
+                 zones: Callable[[], Mapping[int, str]]) -> None:
+        self.node, self.folders, self._failed, self._zones = node, folders, failed, zones
         self.reports = Reports(node)
         self._stores = GroupStores(lambda: node.log.store)
         self.map = GroupMap()
@@ -54,6 +57,8 @@ class Groups:
         self._stays_until: dict[int, float] = {}             # by group
         self._missing: dict[int, Made] = {}                  # replicas that the map names, and whose folders are gone
         self._bytes: dict[int, int] = {}
+        self._problem = ""                                   # of the last turn
+        self._root_changed_at = -inf                         # when this node began or stopped leading the root
         self._counted: dict[int, tuple[float, int, float]] = {}      # by group: (when, requests, their rate before)
         self._is_due, self._is_ending = threading.Event(), threading.Event()
         self._thread = threading.Thread(target=self._keep, name="phantomdb-groups", daemon=True)
@@ -126,6 +131,21 @@ class Groups:
         report = self.reports.of_leaders().get(group)
         return node_of(report.replica) if report else 0
 
+    def view(self) -> View:
+        reports, recent = self.reports, self.reports.recent()
+        # A new leader may have been cut off itself, so it first listens to all.
+        led_s = time.monotonic() - self._root_changed_at
+        silent_s = {node: 0.0 if node in recent else min(reports.silent_s(node), led_s if led_s < KNOWN_S else inf)
+                    for node in self.node.raft.members.all}
+        led = {}
+        for group, leader in reports.of_leaders().items():
+            assert leader.members is not None
+            # The smallest replica has the least garbage, and stays the same when the leader changes.
+            sizes = [report.bytes for voter in leader.members.voters
+                     if voter in leader.current and (report := reports.of_replica(group, voter)) and report.bytes]
+            led[group] = Led(leader.members, leader.current, min(sizes, default=0))
+        return View(silent_s, self._zones(), led)
+
     # ---- in the loop -----------------------------------------------------------------------------
 
     def _hear(self, report: Report) -> None:
@@ -138,6 +158,8 @@ class Groups:
         if replica.group != ROOT:
             self._stays_until[replica.group] = time.monotonic() + STAY_S
             self.node.post(self._report)
+        else:
+            self._root_changed_at = time.monotonic()
         self._is_due.set()
 
     def _let_root_be_quiet(self) -> None:
@@ -149,7 +171,7 @@ class Groups:
         replicas = [self._report_of(replica) for replica in held.values()]
         replicas += [ReplicaReport(group, made.replica, is_lost=True) for group, made in self._missing.items()
                      if group not in held]
-        report = Report(self.node.number, self.map.version, tuple(replicas), self._bytes.get(ROOT, 0))
+        report = Report(self.node.number, self.map.version, tuple(replicas), self._bytes.get(ROOT, 0), self._problem)
         self.reports.note(report)
         self.node.transport.send_report(report)
 
@@ -163,7 +185,7 @@ class Groups:
             replica.group, raft.replica, False, raft.term, self._bytes.get(replica.group, 0), replica.requests, rate,
             differs=replica.group in self.undecided,
             members=raft.term_index.members_at(raft.committed) if replica.is_leading else None,
-            current=steering.current(raft))
+            current=steering.current(raft), copying=replica.copying.progress)
 
     # ---- the thread ------------------------------------------------------------------------------
 
@@ -179,7 +201,7 @@ class Groups:
 
     def _turn(self) -> bool:
         """Return whether something is under way."""
-        known = self.refresh()
+        known, problem = self.refresh(), ""
         for group in known.groups:
             try:
                 self._hold(group)
@@ -188,7 +210,9 @@ class Groups:
                 pass
             except (OSError, PhantomError) as error:         # a full disk, say
                 log.warning("cluster", extra={"facts": {"group": group.number, "cannot_be_held": str(error)}})
+                problem = str(error)
                 self._is_ending.wait(QUIET_S)
+        self._problem = problem
         if known.groups and not self.node.raft.settings.quiet_s:
             self.node.post(self._let_root_be_quiet)
         if known.groups or self.held():
@@ -267,10 +291,16 @@ class Groups:
                             {store: self._bytes.get(group, 0) for group, store in stores.items()})
 
     def _mend(self, known: GroupMap) -> None:
-        raft, lost = self.node.raft, self.reports.lost()
-        members = {group: report.members for group, report in self.reports.of_leaders().items() if report.members}
+        raft, lost, view = self.node.raft, self.reports.lost(), self.view()
+        members = {group: led.members for group, led in view.led.items()}
         mended = placement.mended(
             known, members, lambda group, replica: raft.has_removed(node_of(replica)) or (group, replica) in lost,
-            [node for node in self.reports.recent() if node in raft.members.all])
+            [*filter(view.answers, view.silent_s)], view.zones)
+        mended = replace(mended, draining=tuple(node for node in known.draining if not raft.has_removed(node)))
         if mended != known:
             self.change(mended)
+        elif step := balancer.next_step(known, view):
+            self.change(step.after)
+            for group in {*step.after.groups} - {*known.groups}:
+                log.info("cluster", extra={"facts": {"group": group.number, "goes_to": [*map(node_of, group.replicas)],
+                                                     "leader": group.leader, "reason": step.reason}})

@@ -54,6 +54,9 @@ class GroupMap(Struct, frozen=True, dict=True):
     copies: int = 0                      # the replicas that each group should have
     phase: Phase = "founding"
     groups: tuple[Group, ...] = ()       # in order of their trees
+    draining: tuple[int, ...] = ()       # nodes that are to hold nothing
+    is_paused: bool = False              # nothing is evened out
+    replace_after_s: float = 300.0       # of silence, after which a node's replicas are made anew elsewhere
 
     def __post_init__(self) -> None:
         if self.groups and [tree for group in self.groups

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from phantomdb.cluster.frames import TREES
 from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
+from phantomdb.cluster.groups.view import sharing
 from phantomdb.cluster.members import SERIAL_STEP, Members, node_of
 
 COPIES = (3, 5)
@@ -44,10 +45,10 @@ def even_leaders(places: Sequence[Collection[int]], nodes: Sequence[int]) -> lis
 
 
 def mended(before: GroupMap, members: Mapping[int, Members], is_lost: Callable[[int, int], bool],
-           ready: Collection[int]) -> GroupMap:
+           ready: Collection[int], zones: Mapping[int, str]) -> GroupMap:
     """The map after what has happened: finished changes are closed, and replicas that are lost for good get successors
-    on the `ready` nodes that hold least. `members`: the committed ones of each group that has a leader; other groups
-    can change nothing. `is_lost` takes a group's number and a replica's."""
+    on the `ready` nodes that hold least, if possible in other zones. `members`: the committed ones of each group that
+    has a leader; other groups can change nothing. `is_lost` takes a group's number and a replica's."""
     after = before
     for group in before.groups:
         if group.number not in members:
@@ -62,9 +63,11 @@ def mended(before: GroupMap, members: Mapping[int, Members], is_lost: Callable[[
         held = Counter(node_of(replica) for other in after.groups if other.number != group.number
                        for replica in other.replicas)
         taken = {node_of(replica) for replica in group.replicas + group.leaving if not is_lost(group.number, replica)}
-        for node in sorted({*ready} - taken, key=lambda node: (held[node], node))[
-                :max(0, before.copies - len(group.replicas))]:
+        while len(group.replicas) < before.copies and (free := {*ready} - taken):
+            *_, node = min((node in before.draining, sharing(zones, node, map(node_of, group.replicas)), held[node],
+                            node) for node in free)
             group = group.with_replica_on(node)
+            taken.add(node)
         if group.leader not in map(node_of, group.replicas):
             led = Counter(other.leader for other in after.groups)
             group = replace(group, leader=min(map(node_of, group.replicas), key=lambda node: (led[node], node)))

@@ -5,6 +5,8 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
+from phantomdb.cluster.members import node_of
+
 if TYPE_CHECKING:
     from phantomdb.cluster.frames import ReplicaReport, Report
     from phantomdb.cluster.node import Node
@@ -14,7 +16,7 @@ KNOWN_S = 7.0                            # a report expires after this
 
 class Reports:
     def __init__(self, node: Node) -> None:
-        self._node = node
+        self._node, self._began = node, time.monotonic()
         self._last: dict[int, tuple[float, Report]] = {}     # by node: (heard at, report); replaced as a whole
 
     def note(self, report: Report) -> None:
@@ -29,6 +31,14 @@ class Reports:
         """Those of the nodes that are connected and keep reporting, this one included."""
         since, there = time.monotonic() - KNOWN_S, {*self._node.there, self._node.number}
         return {node: report for node, (heard, report) in self._last.items() if heard > since and node in there}
+
+    def silent_s(self, node: int) -> float:
+        """Since its last report, or since this node's start."""
+        return time.monotonic() - (self._last[node][0] if node in self._last else self._began)
+
+    def of_replica(self, group: int, replica: int) -> ReplicaReport | None:
+        _, report = self._last.get(node_of(replica), (0.0, None))
+        return report and next((one for one in report.replicas if (one.group, one.replica) == (group, replica)), None)
 
     def of_leaders(self) -> dict[int, ReplicaReport]:
         """By group, for those that have a leader."""

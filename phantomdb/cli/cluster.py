@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -11,9 +11,10 @@ import typer
 from phantomdb.cli.exit_status import EXIT_FAILED
 
 PAUSE_S = 0.1
-nodes = typer.Typer(help="Look at a cluster's nodes, spread tables over them, take one out, let another one lead.",
+nodes = typer.Typer(help="Look at a cluster's nodes, spread tables over them, move their data, take one out.",
                     no_args_is_help=True)
 Url = Annotated[str, typer.Argument(metavar="URL", help="Any node: phantomdb://[KEY@]HOST:PORT, or HOST:PORT.")]
+Node = Annotated[int, typer.Argument(metavar="NODE", help="Its number, as status shows it.")]
 PROBLEMS = {
     "catching_up": "takes no new commits yet: it is catching up",
     "went_back": "has lost commits, as if its folder was put back from a copy, and gets them again",
@@ -22,7 +23,7 @@ PROBLEMS = {
 REPLICA_MARKS = {"leader": "leads", "follower": "holds", "joining": "joins", "leaving": "leaves"}
 REPLICA_PROBLEMS = {"silent": "silent", "catching_up": "catches up", "lost": "lost", "differs": "differs"}
 OTHER = "something else"
-PATIENCE_S = 60.0                        # for a leader, while tables are spread
+PATIENCE_S = 60.0                        # for a leader, while tables are spread or move
 
 
 @nodes.command()
@@ -37,10 +38,12 @@ def status(
         print_json(cluster)
         return
     spread = cluster.get("spread")                           # older servers have none
-    print_table("", ["node", "address", "role", "answers", "behind",
+    has_zones = any(node.get("zone") for node in cluster["nodes"])
+    print_table("", ["node", "address", *["zone"] * has_zones, "role", "answers", "behind",
                      *(["groups>", "leads>", "their bytes>", "requests/s>"] if spread else [])], [
-        [str(node["node"]), node["address"] or "?", node["role"], _answers(node), _behind(node),
-         *(_share(node["node"], spread) if spread else [])] for node in cluster["nodes"]])
+        [str(node["node"]), node["address"] or "?", *[node.get("zone") or ""] * has_zones, node["role"],
+         _answers(node), _behind(node), *(_share(node["node"], spread) if spread else [])]
+        for node in cluster["nodes"]])
     for node in cluster["nodes"]:
         if problem := PROBLEMS.get(node.get("problem")):     # older servers name none
             typer.echo(f"Node {node['node']} {problem}.")
@@ -51,10 +54,14 @@ def status(
         _print_groups(spread, [node["node"] for node in cluster["nodes"]])
 
 
+def _held(node: int, spread: dict[str, Any]) -> list[dict[str, Any]]:
+    return [replica for group in spread["groups"] for replica in group["replicas"] if replica["node"] == node]
+
+
 def _share(node: int, spread: dict[str, Any]) -> list[str]:
     from phantomdb.cli.output import size
 
-    held = [replica for group in spread["groups"] for replica in group["replicas"] if replica["node"] == node]
+    held = _held(node, spread)
     return [str(len(held)), str(sum(replica["role"] == "leader" for replica in held)),
             size(sum(replica["bytes"] or 0 for replica in held)),
             f"{sum(replica['requests_per_s'] for replica in held):,.0f}"]
@@ -75,6 +82,24 @@ def _print_groups(spread: dict[str, Any], members: list[int]) -> None:
     typer.echo()
     print_table("", ["group", "bytes>", "requests/s>", *(f"node {number}" for number in numbers)], rows)
     typer.echo(_spread_verdict(spread))
+    balance = spread["balance"]
+    for node in balance["draining"]:
+        held = len(_held(node, spread))
+        typer.echo(f"Node {node} is being drained; groups left: {held}." if held else
+                   f"Node {node} is drained, and can be removed.")
+    for one in balance["moves"]:
+        typer.echo(f"Moving {_move_text(one)}.")
+    for reason in balance["waits"]:
+        typer.echo(f"Held up: {reason}.")
+    if balance["is_paused"]:
+        typer.echo("Balancing is paused: phantomdb cluster balance --resume lets it go on.")
+
+
+def _move_text(move: dict[str, Any]) -> str:
+    from phantomdb.cli.output import size
+
+    return (f"group {move['group']}" + (f" from node {move['source']}" if move["source"] else "")
+            + (f" to node {move['target']}, {size(move['copied'])} of {size(move['bytes'])}" if move["target"] else ""))
 
 
 def _spread_verdict(spread: dict[str, Any]) -> str:
@@ -145,19 +170,130 @@ def spread(url: Url, replicas: Annotated[int | None, typer.Option(
 
 
 @nodes.command()
-def remove(url: Url, node: Annotated[int, typer.Argument(metavar="NODE", help="Its number, as status shows it.")]
-           ) -> None:
-    """Remove a node for good. Its folder cannot rejoin; a new one can."""
+def drain(url: Url, node: Node, cancel: Annotated[bool, typer.Option(
+        "--cancel", help="Let the node take its share again.")] = False) -> None:
+    """Move a node's groups of spread tables to the others, so that it can be removed.
+
+    The cluster finishes by itself, also if this command is interrupted; run it again to see how far it is."""
+    def left(spread: dict[str, Any]) -> int:
+        held = len(_held(node, spread))
+        if held and node not in spread["balance"]["draining"]:
+            _fail(f"The drain of node {node} was cancelled.")
+        return held
+
+    _ask(url, "cancel_drain" if cancel else "drain", node)
+    if cancel:
+        typer.echo(f"node {node} takes its share again")
+    else:
+        _follow(url, left)
+        typer.echo(f"node {node} holds no groups; phantomdb cluster remove takes it out")
+
+
+@nodes.command()
+def move(
+    url: Url, group: Annotated[int, typer.Argument(metavar="GROUP", help="Its number, as status shows it.")],
+    source: Annotated[int, typer.Argument(metavar="FROM", help="The node that gives its replica up.")],
+    target: Annotated[int, typer.Argument(metavar="TO", help="The node that gets one.")],
+) -> None:
+    """Move one replica of a group. Unless balancing is paused, the cluster may move it back."""
+    def left(spread: dict[str, Any]) -> int:
+        roles = {replica["node"]: replica["role"] for replica in _group(group, spread)["replicas"]}
+        if target not in roles:
+            _fail(f"The move was given up, since node {target} went silent or is being drained.")
+        return roles[target] == "joining" or roles.get(source) == "leaving"
+
+    _ask(url, "move", group, source, target)
+    _say_placed(f"group {group} is on node {target}, and not on node {source}", _follow(url, left))
+
+
+@nodes.command()
+def balance(
+    url: Url,
+    pause: Annotated[bool | None, typer.Option(
+        "--pause/--resume", help="Stop evening out, or go on. Drains and repairs never pause.", show_default=False)
+    ] = None,
+    replace_after_s: Annotated[float | None, typer.Option(
+        metavar="SECONDS", help="How long a node may be silent before its replicas are made anew on others.  "
+        "[at first: 300]", show_default=False)] = None,
+) -> None:
+    """Wait until the groups' bytes and leaders have evened out, as they do by themselves; or change how they do."""
+    _ask(url, "balance", pause, replace_after_s)
+    if pause is None and replace_after_s is None:
+        found = _follow(url, lambda spread: spread["balance"]["steps"] or not spread["balance"]["is_at_rest"])
+        typer.echo("nothing moves, and balancing is paused" if found["balance"]["is_paused"] else
+                   "the groups are as even as they can be")
+    else:
+        found = _ask(url, "status")["spread"]["balance"]
+        typer.echo(f"balancing is {'paused' if found['is_paused'] else 'on'}; a silent node is replaced after "
+                   f"{found['replace_after_s']:g} s")
+
+
+def _group(number: int, spread: dict[str, Any]) -> dict[str, Any]:
+    return next(group for group in spread["groups"] if group["group"] == number)
+
+
+def _say_placed(text: str, spread: dict[str, Any]) -> None:
+    typer.echo(text)
+    if not spread["balance"]["is_paused"]:
+        typer.echo("The cluster may change that to even out, unless you run phantomdb cluster balance --pause.")
+
+
+def _fail(text: str) -> None:
+    typer.echo(text, err=True)
+    raise typer.Exit(EXIT_FAILED)
+
+
+def _follow(url: str, left: Callable[[dict[str, Any]], int]) -> dict[str, Any]:
+    """Show what moves until no steps are `left`, and return the last status of the groups. Any node may die."""
+    from phantomdb.cli.output import step_progress
+    from phantomdb.client.cluster import statuses
+
+    most, told = 0, set[str]()
+    with step_progress() as report:
+        for cluster in statuses(url, PATIENCE_S):
+            spread: dict[str, Any] = cluster["spread"] or {}
+            if not spread or not (steps := left(spread)):
+                break
+            most = max(most, steps)
+            report("; ".join(map(_move_text, spread["balance"]["moves"][:2])) or "waiting", most - steps, most)
+            for reason in spread["balance"]["waits"]:
+                if reason not in told:
+                    told.add(reason)
+                    typer.echo(f"It waits: {reason}.", err=True)
+            time.sleep(2 * PAUSE_S)
+    return spread
+
+
+@nodes.command()
+def remove(url: Url, node: Node) -> None:
+    """Remove a node for good; drain it first if it holds groups. Its folder cannot rejoin; a new one can."""
     _ask(url, "remove", node)
     typer.echo(f"node {node} does not belong to the cluster any more")
 
 
 @nodes.command()
-def transfer(url: Url, node: Annotated[int | None, typer.Argument(
-        metavar="[NODE]", help="Its number; without one, the node that is least behind.", show_default=False)] = None
-             ) -> None:
+def transfer(
+    url: Url, node: Annotated[int | None, typer.Argument(
+        metavar="[NODE]", help="Its number; without one, the node that is least behind.", show_default=False)] = None,
+    group: Annotated[int | None, typer.Option(
+        "--group", metavar="GROUP", help="Lead this group of spread tables, not the root.", show_default=False)] = None,
+) -> None:
     """Let another node lead, before this one is stopped."""
-    typer.echo(f"node {_ask(url, 'transfer', node)} leads")
+    if group is None:
+        typer.echo(f"node {_ask(url, 'transfer', node)} leads")
+        return
+    if node is None:
+        raise typer.BadParameter("name the node that should lead the group", param_hint="NODE")
+
+    def left(spread: dict[str, Any]) -> int:
+        found = _group(group, spread)
+        if node not in (found["leader"], found["planned_leader"]):
+            _fail(f"The cluster gives the group to node {found['planned_leader']} to even out: run phantomdb cluster "
+                  "balance --pause first.")
+        return int(found["leader"] != node)
+
+    _ask(url, "lead", group, node)
+    _say_placed(f"node {node} leads group {group}", _follow(url, left))
 
 
 @nodes.command()

@@ -1,6 +1,7 @@
 """What tools do with the nodes of a cluster: find a follower, compare replicas."""
 from __future__ import annotations
 
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any
@@ -10,7 +11,7 @@ from phantomdb.protocol.errors import ConnectionLost, NotLeader
 from phantomdb.protocol.questions import ask, ask_once, nodes_at
 from phantomdb.protocol.servers import split_url, with_address
 
-__all__ = ["ask", "ask_once", "compared", "compared_groups", "follower_of", "nodes_at"]
+__all__ = ["ask", "ask_once", "compared", "compared_groups", "follower_of", "nodes_at", "statuses"]
 
 
 def follower_of(url: str) -> tuple[int, str] | None:
@@ -29,6 +30,18 @@ def follower_of(url: str) -> tuple[int, str] | None:
     best = min(ready, key=lambda node: float(node["lag_s"]))
     query = "&".join(filter(None, (parts.query, "read=nearest")))
     return best["node"], with_address(parts._replace(query=query), best["address"])
+
+
+def statuses(url: str, timeout_s: float) -> Iterator[dict[str, Any]]:
+    """The cluster's status again and again, also after the node of `url` has died."""
+    parts, target = split_url(url if "://" in url else f"phantomdb://{url}"), nodes_at(url)
+    addresses: list[str] = []
+    while True:
+        status = ask(target, "status", timeout_s=timeout_s)
+        yield status
+        found = [node["address"] for node in sorted(status["nodes"], key=lambda node: node["role"] != "leader")]
+        if found != addresses and all(found):
+            addresses, target = found, nodes_at(with_address(parts, ",".join(found)))
 
 
 def compared(url: str) -> dict[int, str | None]:

@@ -65,7 +65,7 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
             number = node_listener.getsockname()[1]
             if peer_port is None:
                 peer_port = number + 1 if node_port else stack.enter_context(reserve(host)).getsockname()[1]
-            addresses = Addresses(f"{url_host}:{peer_port}", f"{url_host}:{number}", urls["http"])
+            addresses = Addresses(f"{url_host}:{peer_port}", f"{url_host}:{number}", urls["http"], options.zone)
         home = stack.enter_context(Home(directory, database_options or Options(), addresses, keys_file.parent, join,
                                         certificate, lease_reads=options.lease_reads))
         require_keys(host, keys_file)

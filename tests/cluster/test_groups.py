@@ -110,6 +110,7 @@ def test_a_node_that_takes_the_place_of_a_lost_one_gets_its_groups(three: Cluste
 
 def test_a_change_of_the_map_moves_a_replica_even_the_leader(three: Cluster) -> None:
     three.spread_accounts()
+    ask(nodes_at(three.any.address), "balance", True, None)
     three.start(4)
     old = three.leader(24).raft.replica
     three.change_map(lambda known: known.with_group(

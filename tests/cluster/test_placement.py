@@ -40,8 +40,8 @@ def test_the_fullest_of_five_nodes_has_five_eighths_of_the_trees() -> None:
 
 def test_a_new_node_gets_what_a_lost_one_had() -> None:
     before = first_map([1, 2, 3, 4, 5], 3)
-    assert mended(before, members_of(before), lambda *_: False, [1, 2, 3, 4, 5, 6]) == before
-    after = mended(before, members_of(before), lambda _, replica: node_of(replica) == 2, [1, 3, 4, 5, 6])
+    assert mended(before, members_of(before), lambda *_: False, [1, 2, 3, 4, 5, 6], {}) == before
+    after = mended(before, members_of(before), lambda _, replica: node_of(replica) == 2, [1, 3, 4, 5, 6], {})
     for old, new in zip(before.groups, after.groups, strict=True):
         if 2 in old.nodes:
             assert new.leaving == (SERIAL_STEP + 2,) and new.leader != 2
@@ -49,20 +49,20 @@ def test_a_new_node_gets_what_a_lost_one_had() -> None:
         else:
             assert new == old
     assert sum(6 in group.nodes for group in after.groups) >= 4
-    assert mended(after, members_of(before), lambda *_: False, [1, 3, 4, 5, 6]) == after, "not removed yet"
-    assert not any(group.leaving for group in mended(after, members_of(after), lambda *_: False, []).groups)
+    assert mended(after, members_of(before), lambda *_: False, [1, 3, 4, 5, 6], {}) == after, "not removed yet"
+    assert not any(group.leaving for group in mended(after, members_of(after), lambda *_: False, [], {}).groups)
 
 
 def test_a_group_without_a_leader_stays_as_it_is() -> None:
     before = first_map([1, 2, 3], 3)
-    assert mended(before, {}, lambda _, replica: node_of(replica) == 2, [1, 3, 4]) == before
+    assert mended(before, {}, lambda _, replica: node_of(replica) == 2, [1, 3, 4], {}) == before
 
 
 def test_a_group_that_found_no_place_gets_its_copy_later() -> None:
     before = first_map([1, 2, 3], 3)
-    fewer = mended(before, members_of(before), lambda _, replica: node_of(replica) == 3, [1, 2])
+    fewer = mended(before, members_of(before), lambda _, replica: node_of(replica) == 3, [1, 2], {})
     assert all(len(group.replicas) == 2 for group in fewer.groups)
-    whole = mended(fewer, members_of(fewer), lambda *_: False, [1, 2, 4])
+    whole = mended(fewer, members_of(fewer), lambda *_: False, [1, 2, 4], {})
     assert all(group.nodes == (1, 2, 4) for group in whole.groups)
 
 

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from phantomdb.server.cluster.member import Member
 
 JOIN_TIMEOUT_S = 60.0                    # for a leader to accept a new node
+ZONE_MAX = 63
 log = logging.getLogger("phantomdb.server")
 
 
@@ -39,6 +40,7 @@ class Addresses(NamedTuple):
     peer: str
     client: str
     http: str
+    zone: str | None = None              # None: the one that it had before
 
 
 def is_near(address: str) -> bool:
@@ -85,6 +87,8 @@ class Home(ServedDatabase):
                  certificate: Path | None = None, *, lease_reads: bool = True) -> None:
         """`certificate` is the one for HTTPS."""
         super().__init__(directory, options, secrets)
+        if addresses.zone and not (len(addresses.zone) <= ZONE_MAX and addresses.zone.isprintable()):
+            raise InvalidArgument(f"the name of a zone has at most {ZONE_MAX} printable characters")
         self.certificate, self._addresses, self._lease_reads = certificate, addresses, lease_reads
         self.member: Member | None = None
         self._others: Target | None = None                   # the nodes that --join names

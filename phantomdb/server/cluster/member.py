@@ -45,6 +45,7 @@ from phantomdb.server.cluster import membership, status
 from phantomdb.server.cluster.comparison import Comparison
 from phantomdb.server.cluster.digest import digest, moment_of
 from phantomdb.server.cluster.gossip import Gossip
+from phantomdb.server.cluster.groups import moves
 from phantomdb.server.cluster.groups import status as groups_status
 from phantomdb.server.cluster.groups.comparison import GroupComparison
 from phantomdb.server.cluster.groups.restoring import Restoring
@@ -88,7 +89,7 @@ class Member:
         folders = Folders(served.directory, identity.owner)
         transport = Transport(bytes.fromhex(identity.cluster), self._own.peer, None if keys is None else keys.all[0])
         self.node = Node(self.replica, store_log, transport, self._replace, lease_reads=lease_reads)
-        self.groups = Groups(self.node, folders, served.fail)
+        self.groups = Groups(self.node, folders, served.fail, identity.zones)
         self._spreading = Spreading(self.groups, self._spread_tables)
         self._addresses_changed = threading.Event()
         self.gossip = Gossip(served, identity, self.node, self._addresses_changed.set)
@@ -420,6 +421,8 @@ class Member:
             "moment": self._moment, "digest": self._digest, "renew": self._renew_keys, "spread": self._spread,
             "group_moments": self.group_comparison.moments, "group_digests": self.group_comparison.digests,
             "restore": self._restore, "restored": lambda: (self._restoring.done, self._restoring.total)}
+        if what in moves.ORDERS:
+            return self._order(what, *arguments)
         if what in OF_NODES:
             self._require_cluster(arguments[0])
             arguments = arguments[1:]
@@ -537,6 +540,11 @@ class Member:
         self._lead()
         self.require()
         return msgspec.to_builtins(self._spreading.ask(copies))
+
+    def _order(self, name: str, *arguments: object) -> None:
+        self._lead()
+        self.require()
+        moves.order(self.groups, name, *arguments)
 
     def _restore(self, path: str) -> None:
         if not self.runs_anywhere:

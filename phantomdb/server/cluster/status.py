@@ -32,6 +32,7 @@ class Node(msgspec.Struct):
     lag_s: float | None
     problem: Problem | None = None
     compared_s: float | None = None
+    zone: str | None = None
 
 
 class Status(msgspec.Struct):
@@ -66,6 +67,7 @@ def _node(replica: int, identity: Identity, raft: Raft, now: float) -> Node:
     node = Node(replica, None, None, None, "voter" if replica in raft.members.voting else "learner", False, None, None)
     if location is not None:
         node.address, node.http, node.format = location.client, location.http, location.format
+        node.zone = location.zone or None
     if replica == raft.replica:
         node.is_alive, node.silent_s = True, 0.0
         node.problem = "went_back" if raft.is_recovering else None

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.cluster.groups import placement
+from phantomdb.cluster.groups import balancer, placement
 from phantomdb.cluster.groups.map import GroupMap, Phase
 from phantomdb.cluster.members import FORMAT_OF_GROUPS, node_of
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
@@ -80,7 +80,9 @@ class Spreading:
         others = [other for other in members.all if other != node.number]
         if silent := [str(other) for other in others if other not in node.there]:
             raise InvalidArgument(f"these nodes do not answer: {', '.join(silent)}. Start them first, or remove them")
-        return placement.first_map([*others, node.number], copies)           # the root's leader has other work
+        first = placement.first_map([*others, node.number], copies)          # the root's leader has other work
+        zones = self._groups.view().zones
+        return balancer.kept_apart(first, {other: zones.get(other, "") for other in members.all})
 
     def _founded(self, known: GroupMap) -> int:
         """How many groups have the leader that they should have; any leader counts if that node is down."""

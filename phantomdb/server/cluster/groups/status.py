@@ -8,6 +8,7 @@ from msgspec import Struct
 from phantomdb.cluster.groups.map import Phase
 from phantomdb.cluster.members import node_of
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.server.cluster.groups import moves
 
 if TYPE_CHECKING:
     from phantomdb.cluster.frames import ReplicaReport
@@ -32,11 +33,13 @@ class ReplicaStatus(Struct):
 
 
 class GroupStatus(Struct):
-    """`group`: the first of its `trees`. `survives`: how many more of its nodes may fail; null: it has no leader."""
+    """`group`: the first of its `trees`. `planned_leader` takes over whenever it can. `survives`: how many more of its
+    nodes may fail; null: it has no leader."""
 
     group: int
     trees: int
     leader: int | None
+    planned_leader: int
     survives: int | None
     replicas: list[ReplicaStatus]
 
@@ -48,6 +51,7 @@ class Spread(Struct):
     copies: int
     survives: int | None
     groups: list[GroupStatus]
+    balance: moves.Balance
 
 
 def seen(groups: Groups) -> Spread | None:
@@ -61,7 +65,8 @@ def seen(groups: Groups) -> Spread | None:
     voters = groups.node.raft.members.voters
     counts = [group.survives for group in shown if group.survives is not None]
     of_root = len(alive.intersection(voters)) - (len(voters) // 2 + 1)
-    return Spread(known.phase, known.copies, min(of_root, *counts) if len(counts) == len(shown) else None, shown)
+    return Spread(known.phase, known.copies, min(of_root, *counts) if len(counts) == len(shown) else None, shown,
+                  moves.seen(groups, known))
 
 
 def _group(group: Group, leader: ReplicaReport | None, reports: dict[tuple[int, int], ReplicaReport], alive: set[int]
@@ -86,7 +91,7 @@ def _group(group: Group, leader: ReplicaReport | None, reports: dict[tuple[int, 
             status.problem = "catching_up" if report is not None or replica in group.replicas else "lost"
         sound += replica in voters and status.problem is None
         shown.append(status)
-    return GroupStatus(group.number, group.trees, node_of(leader.replica) if leader else None,
+    return GroupStatus(group.number, group.trees, node_of(leader.replica) if leader else None, group.leader,
                        sound - (len(voters) // 2 + 1) if leader else None, shown)
 
 

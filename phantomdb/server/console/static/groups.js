@@ -45,11 +45,31 @@ function place(replicas) {
         PROBLEMS[replica.problem] ?? ROLES[replica.role]))
 }
 
+function moving({group, source, target, copied, bytes}) {
+    const text = `Group ${group} moves${source ? ` from node ${source}` : ""}${target ? ` to node ${target}` : ""}`
+    if (!target) return element("li", {}, text)
+    const bar = element("span", {class: "share"})
+    bar.style.setProperty("--share", `${100 * copied / Math.max(1, bytes)}%`)
+    return element("li", {}, `${text}: ${size(copied)} of ${size(bytes)}`, bar)
+}
+
+/** What moves, how far it is, and what holds it up. */
+function underWay({is_paused, draining, moves, waits}, replicas) {
+    const drained = node => {
+        const held = replicas.filter(replica => replica.node === node).length
+        return `Node ${node} is ${held ? `being drained; groups left: ${held}` : "drained, and can be removed"}.`
+    }
+    return [...draining.map(node => element("li", {}, drained(node))), ...moves.map(moving),
+        ...waits.map(reason => element("li", {class: "held"}, `Held up: ${reason}.`)),
+        ...is_paused ? [element("li", {}, "Balancing is paused.")] : []]
+}
+
 export class GroupsView {
     constructor() {
         this.verdict = element("p", {class: "verdict", role: "status"})
+        this.moves = element("ul", {class: "moves", "aria-label": "Moves"})
         this.table = element("table")
-        this.element = element("div", {class: "groups"}, element("h2", {}, "Spread tables"), this.verdict,
+        this.element = element("div", {class: "groups"}, element("h2", {}, "Spread tables"), this.verdict, this.moves,
             element("div", {class: "wide", tabindex: "0", role: "region", "aria-label": "Groups by node"}, this.table))
         this.element.hidden = true
     }
@@ -62,6 +82,9 @@ export class GroupsView {
         this.verdict.classList.toggle("bad", isBad)
 
         const {groups} = spread, replicas = groups.flatMap(group => group.replicas)
+        const zones = new Map(nodes.map(node => [node.node, node.zone]))
+        const title = node => `Node ${node}${zones.get(node) ? ` (${zones.get(node)})` : ""}`
+        this.moves.replaceChildren(...underWay(spread.balance, replicas))
         const numbers = [...new Set([...nodes, ...replicas].map(one => one.node))].sort((a, b) => a - b)
         const on = (some, node) => some.filter(replica => replica.node === node)
         const bytes = measured(groups.map(group => Math.max(...group.replicas.map(one => one.bytes ?? 0))), size)
@@ -70,7 +93,7 @@ export class GroupsView {
             measured(numbers.map(node => sum(on(replicas, node), field)), format), element("td", {colspan: "2"}))
         this.table.replaceChildren(
             element("thead", {}, element("tr", {},
-                ["Group", ...numbers.map(node => `Node ${node}`), "Bytes", "Requests/s"].map(name =>
+                ["Group", ...numbers.map(title), "Bytes", "Requests/s"].map(name =>
                     element("th", {scope: "col"}, name)))),
             element("tbody", {}, groups.map((group, index) => element("tr", {},
                 element("th", {scope: "row"}, String(group.group)),

@@ -1,0 +1,115 @@
+"""What moves between nodes, how far it is, and what holds it up; and the commands that move something."""
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from phantomdb.cluster.groups import balancer, orders
+from phantomdb.cluster.groups.map import Group, GroupMap
+from phantomdb.cluster.members import node_of
+from phantomdb.core.errors import InvalidArgument, RetryableConflict
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.groups.keeper import Groups
+    from phantomdb.cluster.groups.view import View
+
+ORDERS: dict[str, Callable[..., GroupMap]] = {
+    "drain": orders.drain, "cancel_drain": orders.cancel_drain, "move": orders.move, "lead": orders.lead,
+    "balance": orders.balance}
+REPORT_S, PAUSE_S = 2.5, 0.05            # within the first, every node that is up has reported
+
+
+class Move(Struct):
+    """A replica on its way. `source` is null if the group lacks one, `target` if it only loses one. About `copied` of
+    `bytes` have arrived."""
+
+    group: int
+    source: int | None
+    target: int | None
+    copied: int
+    bytes: int
+
+
+class Balance(Struct):
+    """`steps`: the moves under way, and the moves and changes of leaders that will follow. `waits`: what holds them up,
+    in words. `is_at_rest`: nothing moves, and nothing will until something happens."""
+
+    is_paused: bool
+    replace_after_s: float
+    draining: list[int]
+    moves: list[Move]
+    steps: int
+    waits: list[str]
+    is_at_rest: bool
+
+
+def order(groups: Groups, name: str, *arguments: object) -> None:
+    """For the root's leader: commit what is asked for; the cluster does the rest. Raises InvalidArgument."""
+    deadline = time.monotonic() + REPORT_S
+    while True:
+        known, view = groups.refresh(), groups.view()
+        try:
+            if (changed := ORDERS[name](known, view, *arguments)) != known:
+                groups.change(changed)
+            return
+        except RetryableConflict:                            # with a step of the balancer
+            if time.monotonic() > deadline:
+                raise
+        except InvalidArgument:
+            # A node that has just joined, or a group that is just changing its leader, is no reason to refuse.
+            is_known = len(view.led) == len(known.groups) and all(
+                view.answers(node) for node in groups.node.there if node in view.silent_s)
+            if is_known or not known.groups or time.monotonic() > deadline:
+                raise
+        time.sleep(PAUSE_S)
+
+
+def seen(groups: Groups, known: GroupMap) -> Balance:
+    view = groups.view()
+    moves = [move for group in known.groups for move in _moves(groups, group, view)]
+    handing_over = sum(
+        groups.leader(group.number) != group.leader and group.leader in map(node_of, view.sound(group))
+        for group in known.groups if view.is_settled(group))
+    steps = len(moves) + handing_over + sum(1 for _ in balancer.steps_ahead(known, view))
+    waits = [*_waits(known, view, moves), *(f"node {node} cannot hold a group: {report.problem}"
+                                            for node, report in groups.reports.recent().items() if report.problem)]
+    return Balance(known.is_paused, known.replace_after_s, [*known.draining], moves, steps, waits,
+                   not steps and (known.is_paused or balancer.is_calm(known, view)))
+
+
+def _moves(groups: Groups, group: Group, view: View) -> Iterator[Move]:
+    led = view.led.get(group.number)
+    size = led.bytes if led else 0
+    joining = [replica for replica in group.replicas if led and replica not in led.members.voters]
+    sources = [*map(node_of, group.leaving)]
+    for replica in joining:
+        report = groups.reports.of_replica(group.number, replica)
+        copied, total = (0, size) if report is None else report.copying or (min(report.bytes, size), size)
+        yield Move(group.number, sources.pop() if sources else None, node_of(replica), copied, total)
+    for source in sources:
+        yield Move(group.number, source, None, size, size)
+
+
+def _waits(known: GroupMap, view: View, moves: list[Move]) -> Iterator[str]:
+    holders = {node_of(replica) for group in known.groups for replica in group.replicas}
+    for node, silent_s in sorted(view.silent_s.items()):
+        if silent_s and any(move.target == node for move in moves):
+            yield (f"node {node} does not answer; the move to it is given up after "
+                   f"{min(balancer.GIVE_UP_S, known.replace_after_s):g} s")
+        elif silent_s and not view.is_dead(known, node):
+            yield (f"node {node} does not answer; after {known.replace_after_s:g} s "
+                   + ("its replicas are replaced" if node in holders else "the others even out without it"))
+    if stopped := [group.number for group in known.groups if group.number not in view.led]:
+        yield f"nothing can move without a leader in {_groups(stopped)}"
+    if homeless := [group.number for group in known.groups if not balancer.places(known, view, group) and (
+            len(group.replicas) < known.copies or any(node in known.draining or view.is_dead(known, node)
+                                                      for node in map(node_of, group.replicas)))
+                    and not group.leaving]:
+        yield f"no node is free for a replica of {_groups(homeless)}; let another one join"
+
+
+def _groups(numbers: list[int]) -> str:
+    return f"group{'s' if len(numbers) > 1 else ''} {', '.join(map(str, numbers))}"

@@ -1,0 +1,281 @@
+"""The balancer, and a seeded simulation in which it runs with the code that mends maps and steers groups."""
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from contextlib import suppress
+from random import Random
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from phantomdb.cluster.groups import balancer, orders, steering
+from phantomdb.cluster.groups.map import Group, GroupMap
+from phantomdb.cluster.groups.placement import first_map, mended
+from phantomdb.cluster.groups.view import Led, View
+from phantomdb.cluster.members import Members, node_of
+from phantomdb.core.errors import InvalidArgument
+
+TURN_S = 20
+
+
+class World:
+    """Consensus is reduced to who is a member and who has the data. Each group acts on a map that may be old, and
+    the balancer on reports that may be old."""
+
+    def __init__(self, seed: int, count: int, copies: int = 3, zones: int = 0) -> None:
+        self.random, self._zone_count = Random(seed), zones
+        self.silent_s: dict[int, float] = {}
+        self.zones: dict[int, str] = {}
+        self._newest = 0
+        for _ in range(count):
+            self.join()
+        first = balancer.kept_apart(first_map([*self.silent_s], copies), self.zones)
+        self.maps = [replace(first, phase="spread")]
+        self.members = {group.number: Members(group.replicas, newest_id=max(group.replicas)) for group in first.groups}
+        self.has_data = {group.number: {*group.replicas} for group in first.groups}
+        self.bytes = dict.fromkeys(self.members, 0)
+        self._known_at = dict.fromkeys(self.members, 0)      # the newest map that each group has seen
+        self._reported: dict[int, Led] = {}
+        self.reasons: Counter[str] = Counter()
+        self.turn(is_prompt=True)
+
+    @property
+    def map(self) -> GroupMap:
+        return self.maps[-1]
+
+    @property
+    def view(self) -> View:
+        return View(self.silent_s, self.zones, self._reported)
+
+    def join(self) -> None:
+        self._newest += 1
+        self.silent_s[self._newest] = 0
+        self.zones[self._newest] = f"zone {self._newest % self._zone_count}" if self._zone_count else ""
+
+    def order(self, name: str, *arguments: Any) -> None:
+        self.maps.append(getattr(orders, name)(self.map, self.view, *arguments))
+
+    def sound(self, group: int) -> set[int]:
+        return {replica for replica in self.has_data[group] if self.silent_s.get(node_of(replica)) == 0}
+
+    def turn(self, *, is_prompt: bool = False) -> None:
+        for node, silent_s in self.silent_s.items():
+            self.silent_s[node] += TURN_S * bool(silent_s)
+        for number in self.members:
+            if not self.members[number].has_majority(self.sound(number)):
+                self._reported.pop(number, None)
+                continue
+            if is_prompt or self.random.random() < 0.6:
+                self._known_at[number] = len(self.maps) - 1
+            self._steer(self.maps[self._known_at[number]].by_number[number])
+            if is_prompt or self.random.random() < 0.6:
+                noise = self.random.uniform(0.98, 1.02)
+                self._reported[number] = Led(self.members[number], (*self.sound(number),),
+                                             int(self.bytes[number] * noise))
+        after = mended(self.map, {number: led.members for number, led in self._reported.items()},
+                       lambda _, replica: node_of(replica) not in self.silent_s,
+                       [*filter(self.view.answers, self.silent_s)], self.zones)
+        if after == self.map and (step := balancer.next_step(self.map, self.view)):
+            after = step.after
+            self.reasons[step.reason] += 1
+        if after != self.map:
+            self.maps.append(after)
+        for group in after.groups:
+            assert len({*map(node_of, group.replicas)}) == len(group.replicas) <= after.copies, group
+            assert group.leader in map(node_of, group.replicas), group
+
+    def _steer(self, group: Group) -> None:
+        number, before = group.number, self.members[group.number]
+        self.has_data[number] |= {replica for replica in before.learners
+                                  if self.silent_s.get(node_of(replica)) == 0 and self.random.random() < 0.5}
+        sound = self.sound(number)
+
+        def change(voters: tuple[int, ...], learners: tuple[int, ...], _now: float) -> None:
+            if not any(map(before.is_gone, voters + learners)):
+                self.members[number] = Members(voters, learners, (), max(before.newest_id, *voters, *learners))
+
+        peers = {replica: SimpleNamespace(streaming=replica in sound, is_lost=False, match=1) for replica in before.all}
+        raft: Any = SimpleNamespace(
+            members=before, replica=min(sound.intersection(before.voters)), change=change,
+            leading=SimpleNamespace(peers=peers, first=1), term_index=SimpleNamespace(newest=SimpleNamespace(last=1)))
+        steering.change_members(group, raft, 0)
+        after = self.members[number]
+        self.has_data[number].intersection_update(after.all)
+        assert len(sound.intersection(after.voters)) >= len(sound.intersection(before.voters)), "a copy was taken"
+        assert after.has_majority(sound), "a majority was taken"
+
+    def rest(self) -> None:
+        """Until nothing has changed for longer than anybody waits."""
+        quiet = 0
+        for _ in range(2000):
+            count = len(self.maps)
+            self.turn()
+            quiet = quiet + 1 if len(self.maps) == count else 0
+            if quiet > 30:
+                return
+        raise AssertionError(f"it does not come to rest: {self.reasons}")
+
+    def disturb(self) -> None:
+        random, known = self.random, self.map
+        node, group = random.choice([*self.silent_s]), random.choice(known.groups)
+        with suppress(InvalidArgument):
+            match random.choice(["join", "fail", "fail", "return", "drain", "cancel", "remove", "move", "grow"]):
+                case "join" if len(self.silent_s) < 30:
+                    self.join()
+                case "fail":
+                    self.silent_s[node] = self.silent_s[node] or 1
+                case "return":
+                    self.silent_s.update(dict.fromkeys([other for other in self.silent_s if random.random() < 0.7], 0))
+                case "drain":
+                    self.order("drain", node)
+                case "cancel":
+                    self.order("cancel_drain", random.choice(known.draining or [node]))
+                case "remove":
+                    for empty in {*known.draining} - {*self.held()}:
+                        self.order("cancel_drain", empty)
+                        del self.silent_s[empty]
+                case "move":
+                    self.order("move", group.number, random.choice(group.nodes), node)
+                case "grow":
+                    self.bytes[group.number] += int(random.expovariate(1) * (1 << 30))
+
+    def held(self) -> Counter[int]:
+        return Counter(node for group in self.map.groups for node in group.nodes)
+
+    def zones_of(self, group: Group) -> set[str]:
+        return {self.zones[node] for node in group.nodes}
+
+
+def spread_of(counts: Mapping[int, int], nodes: list[int]) -> int:
+    return max(counts[node] for node in nodes) - min(counts[node] for node in nodes)
+
+
+def simulate(seed: int) -> Counter[str]:
+    random = Random(seed)
+    copies, zones = random.choice([3, 3, 5]), random.choice([0, 0, 2, 3, 6])
+    world = World(seed, random.choice([copies, 5, 7, 12, 30]), copies, zones)
+    for _ in range(60):
+        world.disturb()
+        for _ in range(random.choice([0, 1, 2, 8])):
+            world.turn()
+    for node in world.silent_s:                              # those that no majority needs stay dead
+        if any(not members.has_majority(world.sound(number)) for number, members in world.members.items()):
+            world.silent_s[node] = 0
+    while len(world.view.usable(world.map)) < copies:
+        world.join()
+    world.rest()
+    usable = world.view.usable(world.map)
+    assert balancer.is_calm(world.map, world.view) and {*world.held()} <= {*usable}
+    for group in world.map.groups:
+        assert len(world.sound(group.number)) == copies
+        assert not zones or len(world.zones_of(group)) == min(copies, len({world.zones[node] for node in usable}))
+    return world.reasons
+
+
+def test_it_comes_to_rest_and_takes_no_majority() -> None:
+    reasons = sum(map(simulate, range(8)), Counter())
+    assert {*reasons} == {"given_up", "dead", "drain", "zones", "bytes", "leaders"}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("first", range(8, 608, 150))
+def test_the_same_for_many_seeds(first: int) -> None:
+    for seed in range(first, first + 150):
+        simulate(seed)
+
+
+@pytest.mark.parametrize(("name", "mutant", "failure"), [
+    ("phantomdb.cluster.groups.steering._has_caught_up", lambda *_: True, "was taken"),
+    ("phantomdb.cluster.groups.balancer.TOLERANCE", -0.1, "does not come to rest")])
+def test_the_simulation_finds_faults(monkeypatch: pytest.MonkeyPatch, name: str, mutant: object, failure: str) -> None:
+    world = World(0, 4)
+    world.join()
+    monkeypatch.setattr(name, mutant)
+    with pytest.raises(AssertionError, match=failure):
+        world.rest()
+
+
+@pytest.mark.parametrize(("before", "after"), [(3, 4), (3, 5), (5, 9), (9, 16), (17, 30)])
+def test_nodes_that_join_take_their_share_and_give_it_back(before: int, after: int) -> None:
+    world = World(0, before)
+    assert not world.reasons, "a first map is even"
+    for _ in range(before, after):
+        world.join()
+    world.turn(is_prompt=True)
+    foretold = len([*balancer.steps_ahead(world.map, world.view)])
+    world.rest()
+    assert foretold == world.reasons.total()
+    assert world.reasons["bytes"] <= sum(world.held()[node] for node in range(before + 1, after + 1)), "no detours"
+    for nodes in ([*range(1, after + 1)], [*range(1, before + 1)]):
+        for node in {*world.silent_s} - {*nodes}:
+            world.order("drain", node)
+        world.rest()
+        assert {*world.held()} == {*nodes} and spread_of(world.held(), nodes) <= 1
+        assert spread_of(Counter(group.leader for group in world.map.groups), nodes) <= 1
+
+
+def test_the_nodes_of_a_large_group_get_fewer_others() -> None:
+    world = World(0, 6)
+    world.bytes[0] = 10 << 30
+    world.rest()
+    assert [world.held()[node] for node in world.map.groups[0].nodes] == [1, 1, 1]
+
+
+def test_a_restart_moves_nothing_and_a_pause_stops_only_evening_out() -> None:
+    world = World(0, 5)
+    world.silent_s[2] = 1
+    world.join()
+    for _ in range(10):
+        world.turn()
+    assert not world.reasons
+    world.order("balance", True, None)
+    world.rest()
+    assert {*world.reasons} == {"dead"} and 2 not in world.held()
+    world.silent_s[2] = 0
+    world.rest()
+    assert 2 not in world.held()
+    world.order("balance", False, None)
+    world.rest()
+    assert world.held()[2] == 4
+
+
+def test_groups_begin_in_different_zones() -> None:
+    world = World(0, 8, zones=3)
+    assert all(len(world.zones_of(group)) == 3 and group.founders == group.replicas for group in world.map.groups)
+    assert not world.reasons
+
+
+def test_what_cannot_be_done_is_refused() -> None:
+    world = World(0, 3)
+
+    def refused(reason: str, *order: Any) -> None:
+        with pytest.raises(InvalidArgument, match=reason):
+            world.order(*order)
+
+    refused("no place to go", "drain", 1)
+    refused("no node 9", "drain", 9)
+    refused("no node '1'", "drain", "1")
+    refused("groups are 0, 8, 16, 24", "move", 1, 1, 2)
+    refused("holds group 0 already", "move", 0, 1, 2)
+    for seconds in (0, float("nan"), float("inf"), "60"):
+        refused("replaced after 10 to", "balance", None, seconds)
+    world.join()
+    world.join()
+    refused("node 5 does not hold", "move", 0, 5, 4)
+    refused("node 5 does not hold", "lead", 0, 5)
+    world.order("move", 0, 1, 4)
+    world.order("move", 0, 1, 4)                             # again, after a lost answer
+    refused("being moved already", "move", 0, 2, 5)
+    world.order("drain", 5)
+    refused("being drained", "move", 8, 1, 5)
+    world.order("drain", 1)
+    refused("no place to go", "drain", 2)
+    world.order("cancel_drain", 5)
+    world.silent_s.update({2: 1, 3: 1})
+    world.turn(is_prompt=True)
+    refused("does not answer", "lead", 8, 2)
+    refused("has no leader", "move", 8, 1, 4)
+    refused("has no leader", "drain", 2)
