@@ -1,10 +1,13 @@
 """Whether more nodes take more writes: five nodes with a spread table, beside three that spread nothing.
 
     python asv_bench/scaling.py [--seconds 4] [--rounds 3] [--clients 64,256] [--folder DIR]
+    python asv_bench/scaling.py --elastic [--rows 200000]
 
 Few cores cannot show a higher rate. But a cluster of machines is as fast as its busiest node, so the figure is that
 node's processor time for one INSERT of the cluster. Clients are one process, as in cluster.py. Each sends its INSERT to
 the node that the call "route" names, as those of connect() do.
+
+With --elastic three nodes become five, and three again, while four clients move money between accounts by run().
 """
 from __future__ import annotations
 
@@ -12,11 +15,13 @@ import argparse
 import contextlib
 import json
 import os
+import random
 import select
 import statistics
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -103,8 +108,23 @@ def processor_time(process: subprocess.Popen[str]) -> float:
 
 
 class Cluster:
-    def __init__(self, processes: list[subprocess.Popen[str]], addresses: list[str]) -> None:
-        self.processes, self._nodes = processes, nodes_at(",".join(addresses))
+    def __init__(self, folder: Path) -> None:
+        self.processes: list[subprocess.Popen[str]] = []
+        self._folder, self._addresses = folder, list[str]()
+
+    def add_node(self) -> None:
+        self.processes.append(process := subprocess.Popen(
+            [sys.executable, "-m", "phantomdb.cli", "serve", str(self._folder / str(len(self.processes))), "--port",
+             "0", "--node-port", "0", "--log-level", "error",
+             *(["--join", self._addresses[0]] if self._addresses else [])], stdout=subprocess.PIPE, text=True))
+        assert process.stdout
+        self._addresses.append([process.stdout.readline() for _ in range(2)][1].strip().rpartition("//")[2])
+        self._nodes = nodes_at(",".join(self._addresses))
+
+    def change(self, *order: object) -> None:
+        """Returns when no group moves any more."""
+        ask(self._nodes, *order)
+        self.until(lambda status: status["spread"]["balance"]["is_at_rest"], "status")
 
     def until(self, is_done: Any, *question: object) -> None:
         while True:
@@ -127,18 +147,11 @@ class Cluster:
 
 @contextlib.contextmanager
 def started(folder: Path, count: int, *, is_spread: bool) -> Iterator[Cluster]:
-    processes: list[subprocess.Popen[str]] = []
-    addresses: list[str] = []
+    cluster = Cluster(folder)
     folder.mkdir()
     try:
-        for number in range(count):
-            processes.append(process := subprocess.Popen(
-                [sys.executable, "-m", "phantomdb.cli", "serve", str(folder / str(number)), "--port", "0",
-                 "--node-port", "0", "--log-level", "error", *(["--join", addresses[0]] if addresses else [])],
-                stdout=subprocess.PIPE, text=True))
-            assert process.stdout
-            addresses.append([process.stdout.readline() for _ in range(2)][1].strip().rpartition("//")[2])
-        cluster = Cluster(processes, addresses)
+        for _ in range(count):
+            cluster.add_node()
         cluster.until(lambda status: sum(node["role"] != "learner" for node in status["nodes"]) == count, "status")
         if is_spread:
             cluster.until(lambda progress: progress["phase"] == "spread", "spread", None)
@@ -146,9 +159,78 @@ def started(folder: Path, count: int, *, is_spread: bool) -> Iterator[Cluster]:
             db.sql("CREATE TABLE bench_item (id text PRIMARY KEY, value text) PARTITION BY HASH (id)")
         yield cluster
     finally:
-        for process in processes:
+        for process in cluster.processes:
             process.kill()
             process.wait()
+
+
+class Transfers:
+    """Each thread that calls work() is a client."""
+
+    def __init__(self, url: str, rows: int) -> None:
+        self._url, self._rows, self.is_over = url, rows, threading.Event()
+        self._times: list[float] = []
+        self._failures: list[PhantomError] = []
+
+    def _transfer(self, txn: Any) -> None:
+        for amount in (-1, 1):
+            txn.sql("UPDATE bench_account SET money = money + ? WHERE id = ?", [amount, random.randint(1, self._rows)])
+
+    def work(self) -> None:
+        with phantomdb.connect(self._url) as db:
+            while not self.is_over.wait(0.02):
+                began = time.monotonic()
+                try:
+                    db.run(self._transfer)
+                except PhantomError as error:
+                    print(error, file=sys.stderr)
+                    self._failures.append(error)
+                self._times.append(time.monotonic() - began)
+
+    def take(self) -> tuple[int, int, float, float]:
+        """Since the last call: how many calls of run() ended, how many failed, their p99 and the longest."""
+        times, failures, self._times, self._failures = self._times, self._failures, [], []
+        return len(times), len(failures), statistics.quantiles(times, n=100, method="inclusive")[98], max(times)
+
+
+def grow_and_shrink(cluster: Cluster, rows: int, seconds: float) -> None:
+    def grow() -> None:
+        for _ in range(2):
+            cluster.add_node()
+        cluster.change("balance", False, None)
+
+    def shrink() -> None:
+        for order, node in (("drain", 4), ("drain", 5), ("remove", 4), ("remove", 5)):
+            cluster.change(order, node)
+
+    def rest() -> None:
+        time.sleep(2 * seconds)
+
+    url = f"phantomdb://{cluster.leader}"
+    with phantomdb.connect(url) as db, ThreadPoolExecutor(4) as threads:
+        db.sql("CREATE TABLE bench_account (id int PRIMARY KEY, money int, note text) PARTITION BY HASH (id)")
+        for first in range(1, rows + 1, 10_000):
+            db.sql("INSERT INTO bench_account SELECT n, 0, repeat(md5(n::text), 8) FROM generate_series(?, ?) n",
+                   [first, min(rows, first + 9_999)])
+        transfers, at_rest = Transfers(url, rows), 0.0
+        clients = [threads.submit(transfers.work) for _ in range(4)]
+        try:
+            time.sleep(seconds)
+            transfers.take()
+            print("| nodes | time | `run()` | failed | p99 | against rest | longest |\n|---|---|---|---|---|---|---|")
+            for name, phase in (("3", rest), ("3 to 5", grow), ("5", rest), ("5 to 3", shrink), ("3", rest)):
+                began = time.monotonic()
+                phase()
+                count, failed, p99, longest = transfers.take()
+                at_rest = at_rest or p99
+                print(f"| {name} | {time.monotonic() - began:.0f} s | {count:,} | {failed} | {p99 * 1e3:.0f} ms | "
+                      f"{p99 / at_rest:.1f} | {longest * 1e3:,.0f} ms |")
+        finally:
+            transfers.is_over.set()
+        for client in clients:
+            client.result()
+        if (total := db.sql("SELECT sum(money) FROM bench_account").fetchone()[0]) != 0:
+            raise RuntimeError(f"the money has changed by {total}")
 
 
 def main() -> None:
@@ -157,8 +239,15 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--clients", default="64,256")
     parser.add_argument("--folder", help="for the data; the folder of temporary files")
+    parser.add_argument("--elastic", action="store_true", help="3, 5, 3 nodes under load")
+    parser.add_argument("--rows", type=int, default=200_000, help="that move with --elastic")
     options = parser.parse_args()
     take_all_files()
+    if options.elastic:
+        with (tempfile.TemporaryDirectory(dir=options.folder) as folder,
+              started(Path(folder, "spread"), 3, is_spread=True) as cluster):
+            grow_and_shrink(cluster, options.rows, options.seconds)
+        return
     with (tempfile.TemporaryDirectory(dir=options.folder) as folder,
           started(Path(folder, "whole"), 3, is_spread=False) as whole,
           started(Path(folder, "spread"), 5, is_spread=True) as spread):

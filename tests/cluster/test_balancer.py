@@ -204,7 +204,6 @@ def test_nodes_that_join_take_their_share_and_give_it_back(before: int, after: i
     assert not world.reasons, "a first map is even"
     for _ in range(before, after):
         world.join()
-    world.turn(is_prompt=True)
     foretold = len([*balancer.steps_ahead(world.map, world.view)])
     world.rest()
     assert foretold == world.reasons.total()

@@ -69,6 +69,7 @@ def test_a_move_shows_how_far_it_is_and_ends_if_its_target_is_lost(three: Cluste
     with monkeypatch.context() as patch:                     # only the first file arrives
         patch.setattr("phantomdb.cluster.copying.answer",
                       lambda request, source: None if request.file else answer(request, source))
+        eventually(lambda: not balance(three)["waits"])
         order(three, "move", 8, 2, 4)
         eventually(lambda: any(0 < move["copied"] < move["bytes"] for move in balance(three)["moves"]))
         assert "Moving group 8 from node 2 to node 4, " in command(three, "status")

@@ -61,7 +61,8 @@ def order(groups: Groups, name: str, *arguments: object) -> None:
         except InvalidArgument:
             # A node that has just joined, or a group that is just changing its leader, is no reason to refuse.
             is_known = len(view.led) == len(known.groups) and all(
-                view.answers(node) for node in groups.node.there if node in view.silent_s)
+                view.answers(node) for node in view.silent_s
+                if node in groups.node.there or node not in groups.reports.last())
             if is_known or not known.groups or time.monotonic() > deadline:
                 raise
         time.sleep(PAUSE_S)
