@@ -72,6 +72,8 @@ class Serving:
             except PhantomError:
                 await self._tasks.sleep(RETRY_S)
             else:
+                if leadership.is_over:                       # meanwhile, as after a quick hand-over
+                    return
                 leadership.ready.set(participant)
                 self.on_held(leadership)
                 self.on_decided(leadership)
