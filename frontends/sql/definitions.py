@@ -230,8 +230,8 @@ def _create_sequence(work: Work, node: Node) -> None:
 
 
 def _alter_owner(work: Work, node: Node) -> None:
-    """OWNER TO of a schema, type, function or domain; for relations it is an action of ALTER TABLE. It has no effect,
-    since the admin owns all objects."""
+    """OWNER TO of a database, schema, type, function or domain; for relations it is an action of ALTER TABLE. It has no
+    effect, since the admin owns all objects."""
     if node["objectType"] == "OBJECT_SCHEMA":
         work.names.schema(text_of(node["object"]))
     elif node["objectType"] == "OBJECT_TYPE":
@@ -240,6 +240,9 @@ def _alter_owner(work: Work, node: Node) -> None:
         existing_function(work, node["object"]["ObjectWithArgs"], node["objectType"])
     elif node["objectType"] == "OBJECT_DOMAIN":
         find_domain(work, names_of(node["object"]["List"]["items"]))
+    elif node["objectType"] == "OBJECT_DATABASE":
+        if work.names.catalog.database(name := text_of(node["object"])) is None:
+            raise UndefinedSchema(f'database "{name}" does not exist')
     else:
         raise FeatureNotSupported(f"{work.definition.tag} ... OWNER TO is not supported")
     work.notice("OWNER TO has no effect here")
@@ -315,7 +318,7 @@ def _drop_schema(work: Work, name: str, if_exists: bool, cascade: bool) -> None:
 
 
 def _drop_database(work: Work, node: Node) -> None:
-    only(work, node, "dbname", "missing_ok")
+    only(work, node, "dbname", "missing_ok", "options")      # FORCE is the only option, and no session is in the way
     name = node["dbname"]
     database = work.names.catalog.database(name)
     if database is None:

@@ -34,7 +34,21 @@ cdef int value_append(int kind, object value, Buffer *out) except -1:
         return scalar_append(kind, value, out)
     if kind == VALUE_ARRAY and not isinstance(value, (list, tuple)):
         raise TypeError(f"a value must be a list, not {type(value).__name__} ({value!r:.80})")
-    return document_append(None if value is json_null() else value, out)
+    try:
+        return document_append(None if value is json_null() else value, out)
+    except Exception:
+        if kind == VALUE_ARRAY and has_json_null(value):
+            from phantomdb.core.query.errors import FeatureNotSupported
+            raise FeatureNotSupported("an array column cannot hold JSON's null, which would be read as NULL; store "
+                                      "NULL, or a JSON array in a jsonb column") from None
+        raise
+
+
+cdef bint has_json_null(object items) except -1:
+    for item in items:
+        if item is json_null() or (isinstance(item, (list, tuple)) and has_json_null(item)):
+            return True
+    return False
 
 
 cdef object value_to_python(int kind, const char *p, size_t size):

@@ -71,9 +71,8 @@ class TextFile:
                 match_header(self.split(header.rstrip(b"\r").decode(errors="replace"), 1), self.names)
             if not block:
                 return
-        read = None if b"\\" in block else self.by_arrow(block)
-        columns = self.by_line(block) if read is None else read
-        count = len(columns[0])
+        read = None if b"\\" in block or not self.names else self.by_arrow(block)
+        columns, count = self.by_line(block) if read is None else (read, len(read[0]))
         if count:
             yield Batch(self.names, columns, count, partial(location_of, "line", self.line))
         self.line += count
@@ -107,7 +106,8 @@ class TextFile:
                 return None
         return [column.combine_chunks() for column in columns]
 
-    def by_line(self, block: bytes) -> list[Any]:
+    def by_line(self, block: bytes) -> tuple[list[Any], int]:
+        """The columns and the number of rows, which a table without columns has, too."""
         import pyarrow as pa
         rows: list[list[str | None]] = []
         lines = block.split(b"\n")
@@ -128,7 +128,7 @@ class TextFile:
             except UnicodeDecodeError:
                 raise CharacterNotInRepertoire(f"line {number}: invalid byte sequence for encoding UTF8") from None
         columns = list(zip(*rows, strict=True)) if rows else [()] * len(self.names)
-        return [pa.array(column, pa.string()) for column in columns]
+        return [pa.array(column, pa.string()) for column in columns], len(rows)
 
     def split(self, line: str, number: int) -> list[str]:
         fields = line.split(self.form.delimiter)

@@ -7,6 +7,7 @@ from functools import partial
 from typing import Any
 
 from phantomdb.core.query.errors import DatetimeOutOfRange
+from phantomdb.core.query.values.infinite import Infinite
 from phantomdb.core.query.values.moments import MICROSECONDS_PER_DAY, clock_of, time_of
 from phantomdb.core.values import Type
 
@@ -27,6 +28,8 @@ def rounded(value: Any, digits: int) -> Any:
         if clock == MICROSECONDS_PER_DAY:
             raise DatetimeOutOfRange(f"{value} would be 24:00:00, and a time is before that")
         return time_of(clock)
+    if isinstance(value, Infinite):
+        return value
     passed = (value.replace(tzinfo=None) - _FROM) // _MICROSECOND
     try:
         return value + (_to_step(passed, step) - passed) * _MICROSECOND

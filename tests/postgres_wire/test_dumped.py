@@ -1,0 +1,53 @@
+"""What dumps of PostgreSQL and the tools around them bring."""
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import psycopg
+import pytest
+
+Connect = Callable[..., psycopg.Connection[Any]]
+
+
+@pytest.mark.parametrize("type_", ["timestamp(0)", "timestamptz(3)"])
+def test_infinity_has_no_digits_to_round(connect: Connect, type_: str) -> None:
+    client = connect()
+    client.execute(f"CREATE TABLE t (at {type_}); INSERT INTO t VALUES ('infinity')")
+    with client.cursor().copy("COPY t FROM STDIN") as copy:
+        copy.write("-infinity\n")
+    assert client.execute("SELECT at::text FROM t ORDER BY t.at").fetchall() == [("-infinity",), ("infinity",)]
+
+
+@pytest.mark.parametrize("options", ["", "(FORMAT csv)", "(FORMAT binary)"])
+@pytest.mark.parametrize("count", [0, 2])
+def test_a_table_without_columns_is_copied(connect: Connect, options: str, count: int) -> None:
+    client = connect()
+    client.execute("CREATE TABLE a (); CREATE TABLE b ()" + "; INSERT INTO a DEFAULT VALUES" * count)
+    with client.cursor().copy(f"COPY a TO STDOUT {options}") as copy:
+        data = b"".join(copy)
+    with client.cursor().copy(f"COPY b FROM STDIN {options}") as copy:
+        copy.write(data)
+    assert client.execute("SELECT count(*) FROM b").fetchone() == (count,)
+
+
+@pytest.mark.parametrize("statement", [
+    "INSERT INTO t VALUES (2, '{1,\"null\"}')", "UPDATE t SET items = items || 'null'::jsonb WHERE id = 1",
+    "INSERT INTO t SELECT 3, array_agg(item) FROM jsonb_array_elements('[null]') item",
+    "CREATE TABLE u AS SELECT ARRAY[['null'::jsonb]]"])
+def test_json_null_in_an_array_column_is_refused_by_name(connect: Connect, statement: str) -> None:
+    client = connect()
+    client.execute("CREATE TABLE t (id int PRIMARY KEY, items jsonb[]); INSERT INTO t VALUES (1, '{NULL,[null]}')")
+    with pytest.raises(psycopg.errors.FeatureNotSupported, match="JSON's null"):
+        client.execute(statement)
+    assert client.execute("SELECT items::text FROM t").fetchall() == [("{NULL,[null]}",)]
+
+
+def test_a_database_gets_an_owner_and_is_dropped_by_force(connect: Connect) -> None:
+    client = connect()
+    client.execute("CREATE DATABASE shop")
+    client.execute("ALTER DATABASE shop OWNER TO somebody")
+    connect(dbname="shop")
+    client.execute("DROP DATABASE shop WITH (FORCE)")
+    with pytest.raises(psycopg.Error, match='database "shop" does not exist'):
+        client.execute("ALTER DATABASE shop OWNER TO somebody")
