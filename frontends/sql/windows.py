@@ -7,12 +7,13 @@ from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
+from phantomdb.core.query.builder import Builder, is_untyped
 from phantomdb.core.query.errors import (
     FeatureNotSupported, InvalidPrecedingOrFollowingSize, UndefinedObject, WindowingError,
 )
 from phantomdb.core.query.plan import BoundKind, FrameUnit
 from phantomdb.core.query.planning.rewrite import substitute
+from phantomdb.core.query.values.coercion import without_parameters
 from phantomdb.core.values import BIGINT, INTERVAL, Kind
 from phantomdb.frontends.sql import clauses as c
 from phantomdb.frontends.sql.binders import BaseExpressionBinder
@@ -70,7 +71,7 @@ def _frame(binder: BaseExpressionBinder, window: Node, keys: Sequence[plan.SortK
     builder, bits, position = binder.builder, window["frameOptions"], window.get("location")
     unit = next(value for bit, value in _UNITS.items() if bits & bit)
     start, stop = (next(value for bit, value in known.items() if bits & bit) for known in (_STARTS, _STOPS))
-    offsets = [binder.settled(window[name]) if name in window else None for name in ("startOffset", "endOffset")]
+    offsets = [binder.bind(window[name]) if name in window else None for name in ("startOffset", "endOffset")]
     if unit is FrameUnit.GROUPS and not keys:
         raise WindowingError("GROUPS mode requires an ORDER BY clause", position=position)
     if unit is FrameUnit.RANGE and len(keys) != 1 and offsets != [None, None]:
@@ -86,6 +87,8 @@ def _frame(binder: BaseExpressionBinder, window: Node, keys: Sequence[plan.SortK
             type_ = keys[0].expression.type
             if type_.kind in _SPANNED:
                 expression = builder.cast(expression, INTERVAL)
+            elif type_.kind in _NUMBERS and is_untyped(expression):
+                expression = builder.cast(expression, without_parameters(type_))
             elif type_.kind not in _NUMBERS or expression.type.kind not in _NUMBERS:
                 raise FeatureNotSupported("RANGE with offset PRECEDING/FOLLOWING is not supported for column type "
                                           f"{type_} and offset type {expression.type}", position=position)

@@ -19,7 +19,7 @@ def test_infinity_has_no_digits_to_round(connect: Connect, type_: str) -> None:
     assert client.execute("SELECT at::text FROM t ORDER BY t.at").fetchall() == [("-infinity",), ("infinity",)]
 
 
-@pytest.mark.parametrize("options", ["", "(FORMAT csv)", "(FORMAT binary)"])
+@pytest.mark.parametrize("options", ["", "(FORMAT binary)"])
 @pytest.mark.parametrize("count", [0, 2])
 def test_a_table_without_columns_is_copied(connect: Connect, options: str, count: int) -> None:
     client = connect()
@@ -29,6 +29,13 @@ def test_a_table_without_columns_is_copied(connect: Connect, options: str, count
     with client.cursor().copy(f"COPY b FROM STDIN {options}") as copy:
         copy.write(data)
     assert client.execute("SELECT count(*) FROM b").fetchone() == (count,)
+
+
+def test_csv_without_columns_is_not_dropped_in_silence(connect: Connect) -> None:
+    client = connect()
+    client.execute("CREATE TABLE a ()")
+    with pytest.raises(psycopg.errors.FeatureNotSupported), client.cursor().copy("COPY a FROM STDIN CSV") as copy:
+        copy.write("\n")
 
 
 @pytest.mark.parametrize("statement", [

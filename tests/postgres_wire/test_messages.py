@@ -196,3 +196,11 @@ def test_messages_may_come_byte_by_byte(port: int) -> None:
         assert letters(client.ask()).endswith("SKZ")
         answers = client.ask()
     assert letters(answers) == "12TDCZ" and answers[3].values == [b"42"]
+
+
+@pytest.mark.parametrize(("unit", "oid"), [("ROWS", 20), ("GROUPS", 20), ("RANGE", 23)])
+def test_the_offset_of_a_frame_is_described_as_a_number(wire: Wire, unit: str, oid: int) -> None:
+    text = f"SELECT sum(n) OVER (ORDER BY n {unit} $1 PRECEDING) FROM generate_series(1, 3) n"
+    answers = wire.ask(parse(text), describe("S"), bind(b"1"), execute(), SYNC)
+    assert answers[1].body == b"\0\1" + oid.to_bytes(4)
+    assert [answer.values for answer in answers if answer.letter == "D"] == [[b"1"], [b"3"], [b"5"]]
