@@ -102,6 +102,11 @@ class JsonNull:
     def __bool__(self) -> bool:
         return False
 
+    def refusal_in_array(self) -> Exception:
+        from phantomdb.core.query.errors import FeatureNotSupported       # rarely needed
+        return FeatureNotSupported("an array column cannot hold JSON's null, which would be read as NULL; store NULL, "
+                                   "or a JSON array in a jsonb column")
+
 
 JSON_NULL = JsonNull()
 

@@ -38,9 +38,7 @@ cdef int value_append(int kind, object value, Buffer *out) except -1:
         return document_append(None if value is json_null() else value, out)
     except Exception:
         if kind == VALUE_ARRAY and has_json_null(value):
-            from phantomdb.core.query.errors import FeatureNotSupported
-            raise FeatureNotSupported("an array column cannot hold JSON's null, which would be read as NULL; store "
-                                      "NULL, or a JSON array in a jsonb column") from None
+            raise json_null().refusal_in_array() from None
         raise
 
 
