@@ -8,6 +8,7 @@ so are all messages up to the Sync.
 """
 from __future__ import annotations
 
+import time
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
@@ -22,6 +23,7 @@ from phantomdb.core.query.errors import (
 from phantomdb.frontends.postgres import copying
 from phantomdb.frontends.postgres._ext.fields import read_bind
 from phantomdb.frontends.postgres.formats import BINARY_FORMAT, TEXT_FORMAT, RowFormat
+from phantomdb.frontends.postgres.idling import IdleTimer
 from phantomdb.frontends.postgres.messages import (
     BIND_COMPLETE, CLOSE_COMPLETE, COPY_DONE, EMPTY_QUERY, INT32, PARSE_COMPLETE, SUSPENDED, UINT16, UINT32, Fields,
     ProtocolViolation, message,
@@ -57,6 +59,7 @@ class Backend:
         self._portals: dict[str, Portal] = {}
         self._text_formats = TextFormats(self._sql)
         self.quick = Quick(host, self._sql, self._portals)
+        self.idle = IdleTimer(self._sql, host.wake)
         self._text, self._script = "", deque[Statement]()    # of the Query that runs, and what is left of it
         self._incoming: copying.Incoming | None = None
         self._is_simple = self._is_skipping = self._is_last = False
@@ -132,10 +135,14 @@ class Backend:
         """Called when all complete messages have been handled."""
         if self.has_notifications:
             self._reports.notifications(waits=False)
+        if self._is_idle:
+            self.idle.read_settings()
+            self.idle.since_s = min(self.idle.since_s, time.monotonic())
         self.quick.is_ready = self._is_idle and self._output.encoding == "utf-8" and not (
             self._session.is_failed or self._has_waiting_portals)
 
     def close(self) -> None:
+        self.idle.close()
         self._drop_copy()
 
     # ---------------------------------------------------------------- simple queries
@@ -353,8 +360,12 @@ class Backend:
     # ---------------------------------------------------------------- what both have
 
     def _request(self, statement: Statement, work: Callable[[], None]) -> None:
-        if self._has_waiting_portals and not self._session.is_failed and statement.word not in _ENDINGS:
-            self._host.run("query", self._open_cursors)
+        if self._has_waiting_portals:
+            if statement.word in _ENDINGS:                   # ROLLBACK TO as well: they are younger than any savepoint
+                for name in [name for name, portal in self._portals.items() if portal.awaits_cursor]:
+                    del self._portals[name]
+            elif not self._session.is_failed:
+                self._host.run("query", self._open_cursors)
         if statement.word == "COPY":
             self._host.run("copy", work, "transfer")
         else:

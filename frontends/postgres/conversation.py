@@ -1,6 +1,8 @@
 """One connection: its bytes become messages, first for the login and then for the backend."""
 from __future__ import annotations
 
+import math
+from time import monotonic
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import LimitExceeded, PhantomError
@@ -30,7 +32,8 @@ class PostgresConversation:
 
     @property
     def has_more(self) -> bool:
-        return self.is_open and self._backend is not None and self._backend.has_notifications
+        backend = self._backend
+        return self.is_open and backend is not None and (backend.has_notifications or backend.idle.is_up)
 
     @property
     def pending_bytes(self) -> int:
@@ -38,6 +41,10 @@ class PostgresConversation:
 
     def receive(self, data: bytes) -> bytes:
         try:
+            if self._backend is not None:
+                if data:
+                    self._backend.idle.since_s = math.inf
+                self._backend.idle.check()
             if self._received or self._backend is None or not self._backend.handle_known(data):
                 self._received += data
             while self.is_open and self._next():
@@ -83,7 +90,10 @@ class PostgresConversation:
         return error_response(error, "FATAL", self._output.encoding)
 
     def answer_at_once(self, data: bytes) -> bytes | None:
-        return None if self._received or self._backend is None else self._backend.quick.answer(data)
+        if self._received or (backend := self._backend) is None:
+            return None
+        backend.idle.since_s = monotonic()
+        return backend.quick.answer(data)
 
     def close(self) -> None:
         self._login.close()

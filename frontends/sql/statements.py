@@ -101,6 +101,11 @@ class Statements:
     def setting(self, name: str) -> str:
         return settings.value_of(self.session, name.lower())
 
+    def seconds(self, name: str) -> float:
+        """A setting that is a time, and 0 by default."""
+        text = self.session.settings.get(name)
+        return settings.milliseconds(text) / 1000 if text else 0.0
+
     @property
     def encoding(self) -> str:
         """Python's name of client_encoding."""
