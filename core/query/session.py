@@ -398,6 +398,8 @@ class Session(SessionState):
                 self._set_catalog(rows, self._renewed(rows, catalog))
                 if self.is_failed and not self._savepoints:      # no savepoint to return to: release its locks now
                     transaction.rollback()
+                else:
+                    transaction.leave_turn()
             raise
 
     def _run_settled(self, function: Callable[[RowTransaction], T], transaction: KeyTransaction, rows: RowTransaction
@@ -441,7 +443,7 @@ class Session(SessionState):
             raise ReadOnlyTransaction
         if self.commits is not None:
             self.commits.begin()
-        tries, notice_count = Tries(RETRY_TIMEOUT_S), len(self.notices)
+        tries, notice_count = Tries(RETRY_TIMEOUT_S, self.lock_timeout_s), len(self.notices)
         while True:
             # A single statement that is retried after each conflict satisfies "read committed" at either level.
             transaction = self._database.transaction(

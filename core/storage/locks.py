@@ -113,7 +113,7 @@ class LockTable:
         self.acquire(owner, key, 0.0)
 
     def wait_for(self, owner: LockOwner, key: bytes, timeout_s: float) -> None:
-        """Like acquire(), but releases the key at once. `owner`, which must not hold `key`, only waits its turn."""
+        """Like acquire(), but releases the key at once, also if `owner` held it before."""
         self.acquire(owner, key, timeout_s)
         with self._mutex:
             lock = self._locks[key]

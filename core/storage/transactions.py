@@ -40,6 +40,8 @@ END_OF = b"the end of transaction "
 HOLD_MAX_S = 1.0                     # a function that runs longer does not lock its reads when retried
 FIRST_PAUSE_S = 0.0005               # of run(): doubles at each conflict, with full jitter
 LONGEST_PAUSE_S = 0.1
+TURN_KEYS = 4                        # of a statement's writes, among which it looks for the key that it waits for
+_TURN = b"\xff turn"                 # after a key: the lock of its turn. FOR UPDATE locks the key itself
 # Of transactions at "read committed". The start is random, so that those of different nodes differ.
 _numbers = itertools.count(1 + int.from_bytes(os.urandom(7)))
 
@@ -49,6 +51,10 @@ def _end_of(number: int) -> bytes:
     return END_OF + b"%d" % number
 
 
+def _is_timeout(conflict: RetryableConflict) -> bool:
+    return getattr(conflict, "sqlstate", None) == "55P03"
+
+
 @dataclass(slots=True, eq=False)
 class LockHolder:
     """A transaction as the lock table sees it. It is a separate object to avoid a reference cycle between transaction
@@ -56,6 +62,7 @@ class LockHolder:
 
     age: int
     pid: int = 0                                         # of its session, if it has one
+    turn: bytes | None = None                            # the key whose turn its running statement has
 
 
 class TransactionKeyValue(Resource, TransactionKeySpace):
@@ -150,26 +157,55 @@ class KeyTransaction(Resource):
         return True
 
     def _wait_out(self, conflict: RetryableConflict, timeout_s: float) -> bool:
-        """Waits for the end of the transaction that conflicted with this one, which has ended. False: there was none,
-        or it is still running."""
-        try:
-            if conflict.holder:
-                self._locks.wait_for(self._holder, _end_of(conflict.holder), timeout_s)
-        except RetryableConflict:
-            return False
+        """Waits for the end of the transaction that conflicted with this one, which has ended. False: there was none.
+        RetryableConflict: it is still running."""
+        if conflict.holder:
+            self._locks.wait_for(self._holder, _end_of(conflict.holder), timeout_s)
         return conflict.holder > 0
 
     def settle(self, *, timeout_s: float = LOCK_TIMEOUT_S) -> bool:
         """Ends a statement at "read committed". False: the caller must undo and repeat it, because others have changed
         what it has seen, or because another transaction had locked some of it and has now ended. RetryableConflict as
         for lock()."""
+        if self._holder.turn is not None and self._holder.turn not in self._unsettled_keys():
+            self.leave_turn()
         number = self.core.settle()
         if number > 0:
-            self._locks.wait_for(self._holder, _end_of(number), timeout_s)
+            self._wait_in_turn(number, timeout_s)
             self._renew()
+        elif number == 0:
+            self._holder.turn = None                         # it holds the key, and so the turn, until it ends
         while number < 0 and not self._renew():              # the others' commit may not be durable yet
             time.sleep(FIRST_PAUSE_S)
         return number == 0
+
+    def _wait_in_turn(self, number: int, timeout_s: float) -> None:
+        """Waits for the end of that transaction. Statements that want to write the same key of it queue for that key's
+        turn, so that one at a time runs again. Only a key that it holds is taken: so whoever waits for a turn would
+        have to wait anyway, and turns add no deadlock."""
+        wanted = next((key for key in self._unsettled_keys()
+                       if self.core.engine.holder(key, self._number) == number), None)
+        if self._holder.turn != wanted:
+            self.leave_turn()
+        if wanted is not None and self._holder.turn is None:
+            try:
+                self._locks.acquire(self._holder, wanted + _TURN, timeout_s)
+                self._holder.turn = wanted
+            except RetryableConflict as conflict:
+                if not _is_timeout(conflict) or self.core.engine.holder(wanted, self._number) == number:
+                    raise
+                return                                       # the limit is for one holder, and the queue has moved
+        self._locks.wait_for(self._holder, _end_of(number), timeout_s)
+
+    def _unsettled_keys(self) -> list[bytes]:
+        from phantomdb.core._ext.storage.unsettled import unsettled_keys      # only needed after a wait
+        return unsettled_keys(self.core, TURN_KEYS)
+
+    def leave_turn(self) -> None:
+        """Lets the next statement run, when the one that settle() has had repeated does not write the key after all."""
+        key, self._holder.turn = self._holder.turn, None
+        if key is not None and not self.term.is_over:
+            self._locks.wait_for(self._holder, key + _TURN, 0.0)
 
     def _renew(self) -> bool:
         self.term.catch_up()
@@ -252,9 +288,11 @@ def run(begin: Callable[[int | None], X], function: Callable[[X], T], *, timeout
 
 
 class Tries:
-    """The attempts of work that starts again after a conflict, while there is time."""
+    """The attempts of work that starts again after a conflict, while there is time. With `lock_timeout_s`, a wait for
+    another transaction has that limit instead, and no attempt follows one that has reached it."""
 
-    def __init__(self, timeout_s: float) -> None:
+    def __init__(self, timeout_s: float, lock_timeout_s: float | None = None) -> None:
+        self._lock_timeout_s = lock_timeout_s
         self._deadline, self._pause_s = time.monotonic() + timeout_s, FIRST_PAUSE_S
 
     def wait(self, conflict: RetryableConflict, transaction: KeyTransaction | None = None) -> None:
@@ -262,9 +300,9 @@ class Tries:
         otherwise for a random time, so that the same transactions do not collide again. Raises the conflict if no time
         is left."""
         left_s = self._deadline - time.monotonic()
-        if left_s < self._pause_s:
+        if left_s < self._pause_s or (self._lock_timeout_s and _is_timeout(conflict)):
             raise conflict
-        if transaction is None or not transaction._wait_out(conflict, left_s):
+        if transaction is None or not transaction._wait_out(conflict, self._lock_timeout_s or left_s):
             from random import uniform                       # only needed here
             time.sleep(uniform(0, self._pause_s))
             self._pause_s = min(2 * self._pause_s, LONGEST_PAUSE_S)

@@ -70,7 +70,7 @@ def run_together(sql: BaseSqlSession, statements: Sequence[Statement], *, is_kep
     """Runs all statements or none; tries again after a conflict, as for a single statement. `is_kept`: BEGIN comes
     next, and continues the transaction. `is_undone`: ROLLBACK comes next."""
     session, notices = sql.session, list(sql.notices)
-    tries = Tries(RETRY_TIMEOUT_S)
+    tries = Tries(RETRY_TIMEOUT_S, session.lock_timeout_s)
     while True:
         session.begin()
         assert session.rows is not None
