@@ -76,6 +76,8 @@ def _statement(method: Callable[Concatenate[Collection, P], T]) -> Callable[Conc
     """For a method that may take long: its call is shown, counted and logged, and can be cancelled."""
     @wraps(method)
     def run(self: Collection, /, *arguments: P.args, **named: P.kwargs) -> T:
+        if arguments and type(first := arguments[0]) is dict and type(first.get(ID)) in (int, str, ObjectId):
+            return method(self, *arguments, **named)         # one document: the fast path stays as fast
         core = self._runner.session(cast("Transaction | None", named.get("session")))
         return core.backend.run(core, "documents", f"{self.name}.{method.__name__}", partial(
             method, self, *arguments, **named))
