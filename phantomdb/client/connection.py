@@ -10,11 +10,10 @@ from __future__ import annotations
 import contextlib
 import os
 import time
-from collections.abc import Sequence
-from typing import Any, NamedTuple
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any, NamedTuple, Protocol, TypeVar
 
 from phantomdb.client.dialing import Dialer, Watch
-from phantomdb.client.routes import Routes
 from phantomdb.client.states import LOST_BLOCK, NONE, ConnectionState, SessionState
 from phantomdb.client.texts import Effect, may_write
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, InvalidArgument, PhantomError
@@ -33,6 +32,7 @@ from phantomdb.protocol.errors import (
 )
 from phantomdb.protocol.transport import Patience, Transport, within
 
+T = TypeVar("T")
 GO_ON_TIMEOUT_S = 30.0                   # for a server that was lost in the middle of a call
 LOSSES_MAX = 5                           # retries of one call, which may be what kills the server
 PAUSE_S, LONGEST_PAUSE_S = 0.05, 0.5
@@ -57,11 +57,21 @@ class Statement(NamedTuple):
     types: tuple[Type, ...]
 
 
+class Routing(Protocol):
+    """Sends calls to the nodes of their rows: routes.py."""
+
+    are_used: bool
+
+    def renew(self) -> None: ...
+    async def run(self, operation: Callable[..., Awaitable[T]], home: Connection, subject: str | tuple[str],
+                  values: Sequence[Any], *arguments: Any) -> T: ...
+
+
 class Connection:
     """Makes one call at a time: callers hold its `turn`, a lock of its driver. It connects with open() or its first
     call."""
 
-    def __init__(self, dialer: Dialer, driver: Driver, routes: Routes, *, is_routed: bool = False) -> None:
+    def __init__(self, dialer: Dialer, driver: Driver, routes: Routing, *, is_routed: bool = False) -> None:
         """`is_routed`: its calls were sent to it by their route."""
         self._routes, self.routes = routes, None if is_routed else routes
         self.delegate: Connection | None = None              # runs this session's call at another node

@@ -90,16 +90,16 @@ class Pool:
         elif not (connection.results and connection.session.is_plain):
             connection.close()
 
-    def _connections(self) -> list[Connection]:
+    def connections(self) -> list[Connection]:
         own = [connection for reference in list(self._all) if (connection := reference()) is not None]
         pools = [] if self._is_routed else list(self._routes.pools.values())
-        return own + [connection for pool in pools for connection in pool._connections()]
+        return own + [connection for pool in pools for connection in pool.connections()]
 
     async def close(self, *, keeps_results: bool = False) -> None:
         """With `keeps_results`, the results that the program still has are fetched first, and stay readable."""
         was_closed, self.is_closed = self.is_closed, True
         try:
-            for connection in self._connections():
+            for connection in self.connections():
                 if keeps_results and connection.results and connection.state is not CALLING:
                     with contextlib.suppress(PhantomError):  # the result raises it when it is read
                         await self.driver.in_turn(connection.turn, pages.fetch_unread, connection)
@@ -110,13 +110,13 @@ class Pool:
 
     def hang_up(self) -> None:
         self.is_closed = True
-        for connection in self._connections():
+        for connection in self.connections():
             connection.close()
 
     def _leave_folder(self) -> None:
         """Ends the sockets that hold nothing. The client stays usable, for other functions that run at exit."""
         if isinstance(self.target.servers, FolderServer) and not self.is_closed:
-            for connection in self._connections():
+            for connection in self.connections():
                 connection.rest()
             self.target.servers.folder.leave()
 
@@ -125,7 +125,7 @@ class Pool:
         self.target.servers.forked()
         self._dialer.health.clear()
         self._idle.clear()
-        for connection in self._connections():
+        for connection in self.connections():
             connection.leave_to_parent()
 
 

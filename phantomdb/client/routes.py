@@ -10,16 +10,13 @@ from __future__ import annotations
 
 import time
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, Protocol, TypeVar
 
+from phantomdb.client.connection import Connection
 from phantomdb.core.errors import PhantomError
 from phantomdb.protocol.answers import Done
 from phantomdb.protocol.errors import NotSendable
 from phantomdb.protocol.servers import Server, Servers, Target, host_of
-
-if TYPE_CHECKING:
-    from phantomdb.client.connection import Connection
-    from phantomdb.client.pool import Pool
 
 T = TypeVar("T")
 TREE_BITS = 5
@@ -30,6 +27,17 @@ AVOIDED_S = 10.0                         # for a node that could not be reached
 ROUTES_MAX = 1000
 
 Subject = str | tuple[str]               # the text of a statement, or the name of a collection
+
+
+class Pool(Protocol):
+    """The connections to one node: pool.py."""
+
+    target: Target
+
+    def take_idle(self) -> Connection | None: ...
+    async def take(self) -> Connection: ...
+    def give_back(self, connection: Connection) -> None: ...
+    def connections(self) -> list[Connection]: ...
 
 
 class _Route:

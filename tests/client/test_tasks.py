@@ -46,7 +46,7 @@ def client_threads() -> set[str]:
 
 
 def running(db: AsyncDatabase) -> int:
-    return sum(connection.running > 0 for connection in db._pool._connections())
+    return sum(connection.running > 0 for connection in db._pool.connections())
 
 
 # -------------------------------------------------------------------- sessions
