@@ -100,21 +100,31 @@ def compact(directory: Directory) -> None:
 
 @app.command()
 def restore(
-    backup: Annotated[Path, typer.Argument(metavar="BACKUP", help="The folder of a backup.", file_okay=False)],
+    backup: Annotated[str, typer.Argument(metavar="BACKUP", help="The folder of a backup, or what --backup-to names.")],
     target: Annotated[str, typer.Argument(
         metavar="DIR|URL", help="A new folder for the database; or a node of a new cluster, which reads BACKUP on its "
         "own machine.")],
     moment: Annotated[str | None, typer.Option(
-        "--at", metavar="TIME", help="Restore as of this time, within retention_s before the backup: "
-        "2026-12-24T18:30:00 (UTC).",
-        show_default=False)] = None,
+        "--at", metavar="TIME", help="Restore as of this time: 2026-12-24T18:30:00 (UTC).", show_default=False)] = None,
 ) -> None:
     """Create a database from a backup, which stays unchanged. DIR is never overwritten."""
-    from phantomdb.cli import maintenance
-    if "://" in target:
-        maintenance.restore_into_cluster(backup, target, moment)
+    from phantomdb.cli import backups, maintenance
+    if backups.is_archive(backup):
+        backups.restore(backup, target, None if moment is None else maintenance.time_of(moment))
+    elif "://" in target:
+        maintenance.restore_into_cluster(Path(backup), target, moment)
     else:
-        maintenance.restore(backup, Path(target), moment)
+        maintenance.restore(Path(backup), Path(target), moment)
+
+
+@app.command("backups")
+def list_backups(
+    place: Annotated[str, typer.Argument(metavar="PLACE", help="What `serve --backup-to` names.")],
+    as_json: AsJson = False,
+) -> None:
+    """Show the scheduled backups in a folder or bucket, and the moments that they can restore."""
+    from phantomdb.cli import backups
+    backups.show(place, as_json=as_json)
 
 
 Target = Annotated[str, typer.Argument(
@@ -241,7 +251,7 @@ def export(
 
 
 @app.command(cls=BriefCommand)
-@with_options(("allow_origin",), limits=ServerOptions, database=Options)
+@with_options(("allow_origin", "backup_to"), limits=ServerOptions, database=Options)
 def serve(
     directory: Annotated[Path, typer.Argument(
         metavar="DIR", help="The folder of a database; created if there is none.", file_okay=False)],

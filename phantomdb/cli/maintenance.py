@@ -99,6 +99,13 @@ def _open_backup(folder: Path) -> phantomdb.Database:
     return phantomdb.open(folder, read_only=True, retention_s=KEPT_S)
 
 
+def time_of(moment: str) -> datetime:
+    try:
+        return datetime.fromisoformat(moment)
+    except ValueError:
+        raise InvalidArgument(f"{moment!r} is not a time: 2026-12-24T18:30:00, or 2026-12-24T18:30:00+01:00") from None
+
+
 def restore(backup: Path, folder: Path, moment: str | None) -> None:
     """`moment` is an ISO date and time, in UTC unless it has a zone. Raises InvalidArgument."""
     if moment is None:
@@ -108,10 +115,7 @@ def restore(backup: Path, folder: Path, moment: str | None) -> None:
         console().print(f"{backup} is copied to {folder.absolute()}", markup=False)
         return
     from phantomdb.core.earlier import restore_as_of
-    try:
-        as_of = datetime.fromisoformat(moment)
-    except ValueError:
-        raise InvalidArgument(f"{moment!r} is not a time: 2026-12-24T18:30:00, or 2026-12-24T18:30:00+01:00") from None
+    as_of = time_of(moment)
     with _open_backup(backup) as db:
         restore_as_of(db, folder.absolute(), as_of)
     console().print(f"{folder} has what {backup} had at {moment}", markup=False)

@@ -98,6 +98,8 @@ async def get(call: Call[None]) -> Response:
         if service.home is not None and (member := service.home.member) is not None:
             from phantomdb.server.cluster.figures import ClusterFigures
             now.register(ClusterFigures(member))
+        if (backups := call.request.app.state.backups) is not None:
+            now.register(backups)
         return generate_latest(now)
 
     require(service.caller(call.request).role, Role.READER, "read the metrics")      # a busy server answers, too

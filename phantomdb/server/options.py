@@ -48,6 +48,11 @@ class ServerOptions(Declared):
     file_bytes_max: int = number(4 << 30, 1000, 1 << 40, "bytes", "of a file that a writer loads into a table")
     file_timeout_s: float = number(3600.0, 0.1, _DAY_S, "seconds", "for sending it, and as long again for loading it")
 
+    backup_to: str | None = text("folder or URL", "where scheduled backups go: a folder, or s3://BUCKET/FOLDER")
+    backup_every_s: float = number(_DAY_S, 1.0, 366 * _DAY_S, "seconds", "between two base backups")
+    backup_changes_s: float = number(10.0, 0.05, 3600.0, "seconds", "between two uploads of the latest commits")
+    backup_keep_s: float = number(7 * _DAY_S, 0.0, 36_600 * _DAY_S, "seconds", "how far back a restore can go")
+
     page_rows_max: int = number(10_000, 1, 1_000_000, "", "rows or documents of a JSON answer")
     page_bytes_max: int = number(16 << 20, 1000, 1 << 30, "bytes", "of a JSON answer, roughly")
     page_lease_s: float = number(

@@ -6,6 +6,7 @@ routes for anything but a plain request and answer, such as WebSockets and files
 """
 from __future__ import annotations
 
+import asyncio
 import os
 import socket
 import ssl
@@ -22,10 +23,11 @@ from starlette.routing import BaseRoute
 
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontends import frontend, installed
-from phantomdb.server import (backup,
+from phantomdb.server import (
     catalog, console, documents, failures, files, graphql, health, key_list, metrics, pages, sql, transactions, wires,
 )
 from phantomdb.server.admission.admission import Admission
+from phantomdb.server.backups import operations as backup
 from phantomdb.server.cluster import operations as cluster
 from phantomdb.server.cluster.relay import Relay
 from phantomdb.server.guard import Guard
@@ -63,14 +65,22 @@ def application(database: Database, options: ServerOptions | None = None,
     if isinstance(argument, str | os.PathLike):
         raise TypeError(f"application() takes an open database: phantomdb.open({os.fspath(argument)!r})")
     service = Service(database, admission or Admission.of_folder(database.path, options or ServerOptions()), home)
+    backups = None
+    if service.options.backup_to is not None:
+        from phantomdb.server.backups.schedule import Schedule
+        backups = Schedule(database.store, service.options, home)
 
     @asynccontextmanager
     async def lifespan(_app: Starlette) -> AsyncIterator[None]:
+        if backups is not None:
+            backups.start()
         try:
             async with wires.offered(service, listeners or {}, tls):
                 yield
         finally:
             await service.close()
+            if backups is not None:
+                await asyncio.to_thread(backups.close)
             if admission is None:
                 service.admission.close()
 
@@ -81,7 +91,7 @@ def application(database: Database, options: ServerOptions | None = None,
                     *([] if home is None else [Middleware(Relay, home=home)])], lifespan=lifespan,
         exception_handlers={PhantomError: _refused, HTTPException: _not_routed, ClientDisconnect: _left,
                             Exception: _broken})
-    app.state.service = service
+    app.state.service, app.state.backups = service, backups
     return app
 
 

@@ -114,6 +114,9 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
 def require_usable(options: ServerOptions) -> None:
     """Raises InvalidArgument if the files that options name cannot be used, before the server says that it serves."""
     tokens_of(options)
+    if options.backup_to is not None:
+        from phantomdb.core.backups.places import place_at
+        place_at(options.backup_to)
     if options.graphql_operations is not None:
         from phantomdb.server.graphql_operations import watched_operations
         watched_operations(Path(options.graphql_operations))

@@ -6,7 +6,8 @@ made in a folder inside the target, and moves up when it is whole: CURRENT last.
 from __future__ import annotations
 
 import os
-from contextlib import closing, suppress
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
@@ -27,17 +28,23 @@ UNFINISHED = "unfinished"
 
 def back_up(store: LocalStore, path: str | os.PathLike[str]) -> None:
     """`path` must not exist, or be an empty folder. Commits go on meanwhile."""
-    files, target = store.file_system, os.path.abspath(os.fspath(path))
     if store.engine.routing is None:
         raise InvalidArgument("this folder is a node's, and has only a share of the spread tables: back up the running "
                               "cluster by its URL")
+    with building(store.file_system, os.path.abspath(os.fspath(path))) as inner:
+        _copy(store, inner)
+
+
+@contextmanager
+def building(files: FileSystem, target: str) -> Iterator[str]:
+    """A folder in which to make a database. It becomes `target` if the block ends well."""
     if files.exists(target) and files.list_dir(target):
-        raise FileAlreadyExists("a backup needs a new or empty folder", path=target)
+        raise FileAlreadyExists("a new or empty folder is needed", path=target)
     files.make_dir(target)
     files.sync_dir(os.path.dirname(target))
     inner = os.path.join(target, UNFINISHED)
     try:
-        _copy(store, inner)
+        yield inner
         for name in sorted(filter(is_ours, files.list_dir(inner)), key=CURRENT.__eq__):
             if name == CURRENT:
                 files.sync_dir(target)
@@ -60,8 +67,13 @@ def _copy(store: LocalStore, folder: str) -> None:
         for prefix in sorted({*range(256)} - {*OF_THE_CLUSTER}):
             with KeySpace(store.engine, prefix).snapshot_at(held.timestamp) as snapshot:
                 copy.ingest(prefix, snapshot.scan())
-        with copy.mutex:                                     # it has no past: earlier moments would seem empty
-            copy.manifest.append(Edit(gc_floor_ts=copy.engine.visible_timestamp))
+        forget_past(copy)
+
+
+def forget_past(copy: LocalStore) -> None:
+    """Refuses reads at earlier moments, which would show the copy half made."""
+    with copy.mutex:
+        copy.manifest.append(Edit(gc_floor_ts=copy.engine.visible_timestamp))
 
 
 def discard(files: FileSystem, folder: str) -> None:

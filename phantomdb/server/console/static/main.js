@@ -3,6 +3,7 @@
 //     #/query?language=sql&text=...        #/data/DATABASE/SCHEMA/NAME?filter=...        #/nodes        view.js
 //     #/server/activity
 
+import {BackupsPage} from "./backups.js"
 import {Catalog, CatalogList, addressOf} from "./catalog.js"
 import {DataPage} from "./data.js"
 import {dialog, element, remembered} from "./dom.js"
@@ -18,6 +19,7 @@ let queries, shown, shownPath
 
 /** The page for the first part of the address. */
 const PAGES = {
+    backups: () => new BackupsPage(),
     data(names) {
         const relation = catalog.find(...names)
         return relation ? new DataPage(catalog, relation) : missing(names.at(-1))

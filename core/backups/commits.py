@@ -1,0 +1,74 @@
+"""The commits of a store in one order, each with its writes to the catalog, the rows and `db.kv`."""
+from __future__ import annotations
+
+import heapq
+from collections.abc import Iterator
+from contextlib import ExitStack, closing
+from itertools import groupby
+from operator import itemgetter
+from typing import TYPE_CHECKING, Final
+
+from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
+from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
+from phantomdb.core.instance import KV_PREFIX
+from phantomdb.core.storage.feed import open_feed
+from phantomdb.core.storage.spread.changes import BATCH_BYTES_MAX, Changes
+
+if TYPE_CHECKING:
+    from phantomdb.core.backups.archive import Commit, Write
+    from phantomdb.core.storage.store import LocalStore
+
+# The others mean nothing outside their server or cluster.
+KEYSPACES: Final = (CATALOG_PREFIX, KV_PREFIX, ROWS_PREFIX)
+
+
+def snapshot_of(store: LocalStore, timestamp: int = 0) -> Snapshot:
+    """It keeps the versions of all keyspaces. 0: now."""
+    return KeySpace(store.engine, ROWS_PREFIX).snapshot_at(timestamp)
+
+
+class Commits:
+    """Reads on from the timestamp `after`, and keeps what it has yet to read. Raises FeedLost or SnapshotTooOld if
+    that is gone, or if a commit is too large; after any error it can only be closed."""
+
+    def __init__(self, store: LocalStore, after: int) -> None:
+        self._store, self._position = store, after
+        self._root = {prefix: Changes(store) for prefix in KEYSPACES}
+        self._ahead: dict[int, tuple[int, list[Write]]] = {}                 # read, but later than was asked for
+        with ExitStack() as stack:
+            self._kept = stack.enter_context(snapshot_of(store, after))
+            # A node's log has a commit across groups in several entries; only the feed of rows puts them together.
+            self._feeds = {prefix: stack.enter_context(closing(open_feed(store, prefix, after, BATCH_BYTES_MAX)))
+                           for prefix in (KEYSPACES if store.replica is None else (ROWS_PREFIX,))}
+            stack.pop_all()
+
+    def close(self) -> None:
+        for held in (self._kept, *self._feeds.values()):
+            held.close()
+
+    def until(self, timestamp: int) -> Iterator[Commit]:
+        """The next commits, up to a snapshot that the caller holds."""
+        if timestamp <= self._position:
+            return
+        sources = [(self._of_feed if prefix in self._feeds else self._of_root)(prefix, timestamp)
+                   for prefix in KEYSPACES]
+        for committed, parts in groupby(heapq.merge(*sources, key=itemgetter(0)), itemgetter(0)):
+            yield committed, [(prefix, writes) for _, prefix, writes in parts]
+        kept, self._kept, self._position = self._kept, snapshot_of(self._store, timestamp), timestamp
+        kept.close()
+
+    def _of_feed(self, prefix: int, until: int) -> Iterator[tuple[int, int, list[Write]]]:
+        while batch := self._ahead.pop(prefix, None) or self._feeds[prefix].next_batch():
+            if batch[0] > until:
+                self._ahead[prefix] = batch
+                return
+            yield batch[0], prefix, batch[1]
+
+    def _of_root(self, prefix: int, until: int) -> Iterator[tuple[int, int, list[Write]]]:
+        engine, reached = self._store.engine, self._position
+        if engine.routing is not None and engine.has_rules:  # this waits for large transactions to arrive in the root
+            engine.routing.rules.trees_of(bytes((ROWS_PREFIX,)), bytes((ROWS_PREFIX + 1,)), until)
+        while reached < until:
+            reached, commits = self._root[prefix].between(prefix, reached, until, engine.visible_timestamp)
+            for committed, writes in commits:
+                yield committed, prefix, writes

@@ -1,0 +1,205 @@
+"""`serve --backup-to`: a thread that keeps an archive up to date. In a cluster only the leader's does."""
+from __future__ import annotations
+
+import logging
+import math
+import threading
+import time
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
+
+from phantomdb.core.backups.archive import Contents
+from phantomdb.core.backups.places import Place, place_at
+from phantomdb.core.backups.writer import Writer
+from phantomdb.core.errors import FeedLost, PhantomError, SnapshotTooOld, StorageError
+from phantomdb.core.storage.store import commit_clock_ts
+from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.server.cluster.home import Home
+    from phantomdb.server.options import ServerOptions
+
+LOOK_S = 1.0                             # between checks whether this node leads
+RETRY_S = 5.0
+PATIENCE_S = 900.0                       # for one upload; meanwhile the database keeps its log and versions for us
+END_S = 10.0                             # for the last changes when the server stops
+log = logging.getLogger("phantomdb.server")
+
+
+class _Interrupted(Exception):
+    """The server stops, or this node no longer leads."""
+
+
+class _Patient:
+    """A place whose writes are repeated while `again(error, seconds so far)` says so."""
+
+    def __init__(self, place: Place, again: Callable[[StorageError, float], bool]) -> None:
+        self._place, self._again, self.name = place, again, place.name
+
+    def sizes(self) -> dict[str, int]:
+        return self._place.sizes()
+
+    def read(self, name: str) -> bytes:
+        return self._place.read(name)
+
+    def remove(self, name: str) -> None:
+        self._place.remove(name)
+
+    def write(self, name: str, data: bytes) -> None:
+        began_s = time.monotonic()
+        while True:
+            try:
+                self._place.write(name, data)
+            except StorageError as error:
+                if not self._again(error, time.monotonic() - began_s):
+                    raise
+            else:
+                return
+
+
+class Schedule:
+    """Runs from start() to close(). Any thread may read its public attributes; it is a collector of Prometheus."""
+
+    def __init__(self, store: LocalStore, options: ServerOptions, home: Home | None) -> None:
+        self._store, self.options, self._home = store, options, home
+        self.place = _Patient(place_at(options.backup_to or ""), self._again)
+        self.error: str | None = None                        # of the last attempt
+        self.is_base_wanted = self.is_base_running = False
+        self._failures = 0
+        self._writer: Writer | None = None
+        self._last: Writer | None = None                     # stays after an error: it knows what the archive has
+        self._complete_at: float | None = None               # the archive has all that was committed before this time
+        self._changes_due_s = 0.0
+        self._woken, self._ending = threading.Event(), threading.Event()
+        self._thread = threading.Thread(target=self._run, name="phantomdb-backups", daemon=True)
+
+    def start(self) -> None:
+        self._thread.start()
+
+    def close(self) -> None:
+        self._ending.set()
+        self._woken.set()
+        self._thread.join(END_S)
+
+    def want_base(self) -> None:
+        self.is_base_wanted = True
+        self._woken.set()
+
+    @property
+    def is_in_charge(self) -> bool:
+        member = None if self._home is None else self._home.member
+        return member is None or (member.term.leads and member.is_sound)
+
+    def contents(self) -> Contents:
+        return Contents({}) if self._last is None else self._last.contents()
+
+    @property
+    def age_s(self) -> float | None:
+        """How much a restore would lack now. None: no backup is known."""
+        if self._complete_at is not None:
+            return max(time.time() - self._complete_at, 0.0)
+        return _age_s(spans[-1].last) if (spans := self.contents().spans()) else None
+
+    def collect(self) -> Iterable[Metric]:
+        yield CounterMetricFamily("phantomdb_backup_failures", "Attempts at a backup that failed", self._failures)
+        if self.is_in_charge:
+            age_s, bases = self.age_s, self.contents().whole_bases
+            yield GaugeMetricFamily("phantomdb_backup_age_seconds", "Since the backups last had every commit",
+                                    math.inf if age_s is None else age_s)
+            yield GaugeMetricFamily("phantomdb_backup_base_age_seconds", "Of the newest base backup",
+                                    _age_s(bases[-1].end) if bases else math.inf)
+
+    # ---------------------------------------------------------------- in the thread
+
+    def _run(self) -> None:
+        while True:
+            is_last, pause_s = self._ending.is_set(), min(LOOK_S, self.options.backup_changes_s)
+            self._woken.clear()
+            try:
+                if not self.is_in_charge:
+                    self._drop_writer()
+                    self._last = self._complete_at = self.error = None
+                elif not is_last:
+                    self._turn()
+                elif self._writer is not None and self._writer.base is not None:
+                    self._writer.add_changes()
+            except _Interrupted:
+                continue
+            except Exception as error:   # noqa: BLE001 - backups must go on, whatever has failed
+                self._note(error)
+                self._drop_writer()
+                if not isinstance(error, FeedLost | SnapshotTooOld):
+                    pause_s = RETRY_S
+            if is_last:
+                self._drop_writer()
+                return
+            self._woken.wait(pause_s)
+
+    def _turn(self) -> None:
+        if self._writer is None:
+            if self._home is not None:
+                self._home.require()                         # a new leader may not have applied all commits yet
+            self._writer = self._last = Writer(self._store, self.place)
+        writer, options = self._writer, self.options
+        try:
+            if writer.base is None or self.is_base_wanted or _age_s(writer.base.end) >= options.backup_every_s:
+                self._add_base(writer)
+            self._keep_up()
+        except (FeedLost, SnapshotTooOld):                   # the next writer would meet the same commit
+            self._drop_writer()
+            self._writer = self._last = Writer(self._store, self.place, continues=False)
+            log.warning("backup", extra={"facts": {"is": "beginning anew: a commit is too large, or is gone"}})
+            self._woken.set()
+
+    def _add_base(self, writer: Writer) -> None:
+        began = time.time()
+        self.is_base_running, self.is_base_wanted = True, False
+        try:
+            writer.add_base(self._keep_up)
+        finally:
+            self.is_base_running = False
+        self._complete_at, self.error = max(began, self._complete_at or 0), None
+        log.info("backup", extra={"facts": {"to": self.place.name, "seconds": round(time.time() - began, 3)}})
+        kept_ts = int(self.options.backup_keep_s * 1000) << LOGICAL_BITS
+        try:
+            writer.remove_outdated(commit_clock_ts() - kept_ts, self._keep_up)
+        except StorageError as error:                        # the next base tries again
+            self._note(error)
+            writer.add_changes()
+
+    def _keep_up(self) -> None:
+        if self._ending.is_set() or not self.is_in_charge:
+            raise _Interrupted
+        if self._writer is not None and time.monotonic() >= self._changes_due_s:
+            self._changes_due_s, began = time.monotonic() + self.options.backup_changes_s, time.time()
+            self._writer.add_changes()
+            if self._writer.base is not None:
+                self._complete_at, self.error = began, None
+
+    def _drop_writer(self) -> None:
+        writer, self._writer = self._writer, None
+        if writer is not None:
+            writer.close()
+
+    def _again(self, error: StorageError, so_far_s: float) -> bool:
+        if so_far_s >= PATIENCE_S or not self.is_in_charge:
+            return False
+        self._note(error)
+        return not self._ending.wait(min(RETRY_S, self.options.backup_changes_s))
+
+    def _note(self, error: Exception) -> None:
+        is_ours = isinstance(error, PhantomError)
+        message = str(error) if is_ours else "internal error; the server's log has the traceback"
+        self._failures += 1
+        if message != self.error:
+            log.error("backup", extra={"facts": {"to": self.place.name, "error": message}}, exc_info=not is_ours)
+        self.error = message
+
+
+def _age_s(timestamp: int) -> float:
+    return max(time.time() - moment_of(timestamp).timestamp(), 0.0)
