@@ -75,7 +75,8 @@ class Backups(msgspec.Struct):
 def _state(schedule: Schedule) -> Backups:
     from phantomdb.core.backups.restore import shown
     contents, options = schedule.contents(), schedule.options
-    return Backups(schedule.place.name, options.backup_every_s, options.backup_changes_s, options.backup_keep_s,
+    place = options.backup_to if "://" in (options.backup_to or "") else schedule.place.name     # with its endpoint
+    return Backups(place, options.backup_every_s, options.backup_changes_s, options.backup_keep_s,
                    schedule.age_s, schedule.error, schedule.is_base_running or schedule.is_base_wanted,
                    sum(file.size for file in contents.files),
                    [Span(shown(first), shown(last)) for first, last in contents.spans()],

@@ -12,6 +12,7 @@ function amount(value, units) {
     return `${+(value / unit).toFixed(1)} ${name}`
 }
 
+const word = text => /^[\w/.:-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`    // for a shell
 const time = seconds => amount(seconds, UNITS)
 const moment = text => `${text.slice(0, 19).replace("T", " ")} UTC`
 
@@ -73,7 +74,8 @@ export class BackupsPage {
         this.lists.replaceChildren(...!spans.length ? [] : [
             ...table("Can be restored", ["From", "To"],
                 spans.toReversed().map(({first, last}) => [moment(first), moment(last)])),
-            element("p", {}, element("code", {}, `phantomdb restore ${place} NEW-FOLDER --at ${spans.at(-1).last}`)),
+            element("p", {}, element("code", {},
+                `phantomdb restore ${word(place)} NEW-FOLDER --at ${spans.at(-1).last}`)),
             ...table("Base backups", ["Taken", "Size"],
                 bases.toReversed().map(({taken, bytes}) => [moment(taken), amount(bytes, SIZES)]))])
     }
