@@ -16,10 +16,13 @@ export interface CallOptions {
   signal?: AbortSignal;
 }
 
-/** What a server says of itself. `nodes` and `address` come from the nodes of a cluster. */
+/** What a server says of itself. All of it comes from the nodes of a cluster. */
 export interface About {
   nodes?: [string, string | null][];
   address?: string;
+  leader?: string | null;
+  /** The nodes that do not answer it. */
+  down?: (string | null)[];
 }
 
 /** What SET has changed in a session. */
@@ -60,7 +63,8 @@ export class Connection {
     }
   }
 
-  async hello({ key, database }: Target): Promise<About> {
+  /** `unreachable`: a follower keeps the client if its leader is among these servers, or if tables are spread. */
+  async hello({ key, database }: Target, unreachable: string[]): Promise<About> {
     const timer = setTimeout(() => this.lose(lost(`${this.server.name} does not answer`)), CONNECT_MS);
     try {
       const endpoint = await Promise.race([endpointOf(this.server), this.ended]);
@@ -69,7 +73,7 @@ export class Connection {
       this.socket.ipv6 = endpoint.startsWith("tcp://[");
       this.socket.connect(endpoint);
       const { session, settings } = this;
-      const greeting = { version: VERSION, key, database, ...(session && { session, settings }) };
+      const greeting = { version: VERSION, key, database, unreachable, ...(session && { session, settings }) };
       return (await this.ask(0, "hello", [greeting]))[1] as About;
     } catch (error) {
       if (isLost(error)) this.lose(error as PhantomError);

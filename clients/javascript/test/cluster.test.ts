@@ -6,6 +6,8 @@ import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
+import { Connection } from "../src/connection.js";
+import { lost } from "../src/errors.js";
 import { connect, type Database } from "../src/index.js";
 import { newFolder, serve, type Server } from "./server.js";
 
@@ -53,6 +55,22 @@ test("any node leads to the leader", GUARD, async () => {
     const other = await connect(url);
     assert.deepEqual((await other.sql("SELECT 1")).values, [[1]]);
     other.close();
+  }
+});
+
+test("a follower keeps a client that cannot reach the leader", GUARD, async () => {
+  const leader = await settled(), { hello } = Connection.prototype;
+  Connection.prototype.hello = function (this: Connection, ...given) {
+    if (!leader.url.endsWith(this.server.name)) return hello.apply(this, given);
+    return this.ended.then(() => Promise.reject(lost("no packet comes back")));
+  };
+  try {
+    const other = await connect(servers.find((server) => server !== leader)!.url);
+    await other.transaction((txn) => txn.sql("INSERT INTO tick (name) VALUES ('far')"));
+    assert.deepEqual((await other.sql("SELECT count(*) FROM tick WHERE name = 'far'")).values, [[1]]);
+    other.close();
+  } finally {
+    Connection.prototype.hello = hello;
   }
 });
 
