@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
@@ -14,6 +14,9 @@ if TYPE_CHECKING:
 MOST_BATCH_BYTES = 2 << 30           # of one commit, in memory: five million small rows
 ROWS_PREFIX = 0x74                   # the only keyspace with a feed whose keys may lie in groups
 WAIT_MS = 200                        # longest wait without the GIL, so that Ctrl-C takes effect
+
+# Called with a timestamp, it names the tables whose changes the reader needs up to there; None: all.
+Wanted = Callable[[int], Collection[int] | None]
 
 
 class Change(NamedTuple):
@@ -56,15 +59,17 @@ def watch(store: LocalStore, prefix: int, from_ts: int | None, timeout_s: float 
     return batches_of(open_feed(store, prefix, from_ts), timeout_s)
 
 
-def open_feed(store: LocalStore, prefix: int, from_ts: int | None, most_batch_bytes: int | None = None) -> Feed:
-    """A cursor before the first batch after `from_ts`, with the same meaning as in watch()."""
+def open_feed(store: LocalStore, prefix: int, from_ts: int | None, most_batch_bytes: int | None = None, *,
+              wanted: Wanted = lambda _until: None) -> Feed:
+    """A cursor before the first batch after `from_ts`, with the same meaning as in watch(). It may leave out the
+    changes of tables that are not `wanted`."""
     store.check_usable()
     most_batch_bytes = most_batch_bytes or MOST_BATCH_BYTES
     open_own = partial(_own_cursor, store, prefix, from_ts, most_batch_bytes)
     if prefix != ROWS_PREFIX or (store.replica is None and store.engine.routing is None):
         return open_own()
     from phantomdb.core.storage.spread.feed import SpreadFeed
-    return SpreadFeed(store, from_ts, most_batch_bytes, open_own)
+    return SpreadFeed(store, from_ts, most_batch_bytes, open_own, wanted)
 
 
 def _own_cursor(store: LocalStore, prefix: int, from_ts: int | None, most_batch_bytes: int) -> FeedCursor:

@@ -57,7 +57,7 @@ def watch_rows(tables: TableStore, wanted: Collection[int] | None = None, since:
     """Commits after `since` (None: after now) that changed rows of the tables with ids `wanted` (None: any table),
     followed by live ones. Nothing committed after this call is missed. Ends after `timeout_s` without a commit; None
     waits for ever. FeedLost: `since`, or the reader, is too far back."""
-    cursor = open_feed(tables.store, ROWS_PREFIX, since)
+    cursor = open_feed(tables.store, ROWS_PREFIX, since, wanted=lambda _until: wanted)
     try:
         decoder = RowDecoder(tables, wanted, with_old, cursor.position_ts if since is None else since)
     except SnapshotTooOld:

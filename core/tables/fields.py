@@ -24,6 +24,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
+from phantomdb.core.errors import GroupUnavailable
 from phantomdb.core.query import context
 from phantomdb.core.query.values.dynamic_types import type_of
 from phantomdb.core.roles import Role
@@ -304,6 +305,13 @@ class FieldsCache:
                                    if isinstance(table, Table) and table.is_flexible))
 
     def _committed(self, table: Table) -> KnownFields:
+        try:
+            return self._current(table)
+        except GroupUnavailable:                             # a schema covers all collections, and others must go on
+            entry = self._entries.get(table.id)
+            return self.declared(table) if entry is None else entry.known
+
+    def _current(self, table: Table) -> KnownFields:
         entry = self._entries.get(table.id)
         if entry is not None and entry.table is table and self._is_fresh(entry):
             return entry.known

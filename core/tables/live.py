@@ -24,10 +24,10 @@ from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.errors import DatabaseClosed, FeedLost, PhantomError, SnapshotTooOld
+from phantomdb.core.errors import DatabaseClosed, FeedLost, GroupUnavailable, PhantomError, SnapshotTooOld
 from phantomdb.core.query.errors import QueryError
 from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
-from phantomdb.core.storage.feed import WAIT_MS, Batch, Change, open_feed
+from phantomdb.core.storage.feed import WAIT_MS, Batch, Change, Wanted, open_feed
 from phantomdb.core.tables.changes import RowBatch, RowChange, RowDecoder, watch_rows
 from phantomdb.core.tables.index_layout import Row, picker
 from phantomdb.core.tables.subscription import Subscription
@@ -73,6 +73,7 @@ class ChangeHub:
         self._watched: dict[int, _WatchedTable] = {}
         self._wanted: frozenset[int] | None = frozenset()    # tables with subscribers; None: all
         self._position_ts = 0                                # later subscribers get only newer batches
+        self._fetched_ts = 0                                 # the feed has only the tables wanted before, up to here
         self._catalog_keys = KeySpace(tables.store.engine, CATALOG_PREFIX)
         self._version: bytes | None = None                   # the catalog's version that streams with definitions know
         self._runner: threading.Thread | None = None         # the thread that reads for the current subscribers
@@ -118,7 +119,7 @@ class ChangeHub:
                 self._version = self._catalog_keys.get(VERSION_KEY)
             self._streams.add(stream)
             self._subscribers_changed()
-            return self._position_ts
+            return max(self._position_ts, self._fetched_ts)
 
     def remove_stream(self, stream: ChangeStream) -> None:
         with self._mutex:
@@ -135,10 +136,15 @@ class ChangeHub:
             wanted = None if wanted is None or stream._wanted is None else wanted | stream._wanted
         self._wanted = None if wanted is None else frozenset(wanted)
         if self._runner is None and not self._is_closed and (self._streams or self._watchers):
-            reader = _Reader(self.tables)
+            reader = _Reader(self.tables, self._wanted_until)
             self._position_ts = reader.position_ts
             self._runner = threading.Thread(target=self._loop, args=(reader,), name="phantomdb-live", daemon=True)
             self._runner.start()
+
+    def _wanted_until(self, timestamp: int) -> frozenset[int] | None:
+        with self._mutex:
+            self._fetched_ts = max(self._fetched_ts, timestamp)
+            return self._wanted
 
     @property
     def watcher_count(self) -> int:
@@ -176,7 +182,12 @@ class ChangeHub:
                         reader.wait()
                 except (SnapshotTooOld, FeedLost):           # behind the retention window, or a huge commit
                     reader.close()
-                    reader = _Reader(self.tables)
+                    reader = _Reader(self.tables, self._wanted_until)
+                    self._start_anew(reader.position_ts)
+                except GroupUnavailable as error:
+                    self._fail_spread(error, reader.reached_ts)
+                    reader.close()
+                    reader = _Reader(self.tables, self._wanted_until)
                     self._start_anew(reader.position_ts)
         except DatabaseClosed:
             self._fail(DatabaseClosed())
@@ -251,6 +262,21 @@ class ChangeHub:
         for watcher in self._everybody():
             watcher._fail(error)
 
+    def _fail_spread(self, error: GroupUnavailable, since: int) -> None:
+        """Ends the subscriptions that need the groups. Those to tables of the root go on."""
+        routing = self.tables.store.engine.routing
+        assert routing is not None
+        with self._mutex:
+            streams = [stream for stream in self._streams if routing.rules.any_spread(stream._wanted, since)]
+            watchers = [watcher for watcher, dependencies in self._watchers.items()
+                        if routing.rules.any_spread({dependency.table for dependency in dependencies}, since)]
+            self._streams.difference_update(streams)
+            for watcher in watchers:
+                self._remove(watcher)
+            self._subscribers_changed()
+        for subscriber in (*streams, *watchers):
+            subscriber._fail(error)
+
     def _everybody(self) -> set[Watcher]:
         with self._mutex:
             return {*self._streams, *self._watchers}
@@ -259,10 +285,14 @@ class ChangeHub:
 class _Reader:
     """The feed of all rows, with each row's previous state."""
 
-    def __init__(self, tables: TableStore) -> None:
-        self._cursor = open_feed(tables.store, ROWS_PREFIX, None)
+    def __init__(self, tables: TableStore, wanted: Wanted) -> None:
+        self._cursor = open_feed(tables.store, ROWS_PREFIX, None, wanted=wanted)
         self.position_ts, self.hurry = self._cursor.position_ts, self._cursor.hurry
         self._decoder = RowDecoder(tables, (), True, self.position_ts)
+
+    @property
+    def reached_ts(self) -> int:
+        return self._cursor.position_ts
 
     def next(self) -> Batch | None:
         """None: there is none yet."""

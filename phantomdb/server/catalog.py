@@ -11,6 +11,7 @@ from phantomdb.core.catalog.objects import Database, Policy, Schema, Table, View
 from phantomdb.core.catalog.references import path_of, relations_from
 from phantomdb.core.catalog.system.definitions import index_definition, trigger_definition
 from phantomdb.core.catalog.system.written import default_of, index_part
+from phantomdb.core.errors import GroupUnavailable
 from phantomdb.core.query.functions.quoting import quote_ident
 from phantomdb.core.query.planning.counts import row_count
 from phantomdb.server.json_values import encode
@@ -60,7 +61,7 @@ class Rule(msgspec.Struct):
 
 
 class Relation(msgspec.Struct):
-    """A table, a collection or a view. `row_estimate`: None for a view."""
+    """A table, a collection or a view. `row_estimate`: None for a view, and while a group with its rows is down."""
 
     kind: Literal["table", "collection", "view"]
     schema: str
@@ -131,11 +132,19 @@ def _table(session: Session, catalog: Catalog, schema: Schema, table: Table) -> 
     return Relation(
         "collection" if table.is_flexible else "table", schema.name, table.name, columns,
         [] if table.has_hidden_key else names(table, table.primary_key), indexes, references,
-        row_count(session.engine, table) if (rights := session.limits(catalog)) is None or rights.sees_all(table)
-        else None, table.comment, [Rule(check.name, f"CHECK ({check.condition.text})") for check in table.checks],
+        _row_estimate(session, catalog, table), table.comment,
+        [Rule(check.name, f"CHECK ({check.condition.text})") for check in table.checks],
         [Rule(trigger.name, trigger_definition(catalog, table, trigger, is_pretty=True).removeprefix(
             f"CREATE TRIGGER {quote_ident(trigger.name)} ") + ("" if trigger.is_enabled else " -- disabled"))
          for trigger in table.triggers], list(map(_policy, table.policies)), table.has_row_security)
+
+
+def _row_estimate(session: Session, catalog: Catalog, table: Table) -> int | None:
+    rights = session.limits(catalog)
+    try:
+        return row_count(session.engine, table) if rights is None or rights.sees_all(table) else None
+    except GroupUnavailable:
+        return None
 
 
 def _policy(policy: Policy) -> Rule:

@@ -5,7 +5,7 @@ import os
 import warnings
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +21,7 @@ from phantomdb.core import stopping
 from phantomdb.core.errors import CommitUnknown, ForkedProcess, GroupUnavailable, PhantomError, RetryableConflict
 from phantomdb.core.query.errors import StatementCancelled
 from phantomdb.core.storage.spread.router import WouldBlock
+from phantomdb.server.catalog import described
 from phantomdb.server.failures import status_of
 
 ROWS = 40
@@ -205,6 +206,10 @@ def test_a_group_without_a_majority_stops_its_own_rows_only(tmp_path: Path) -> N
         return None
 
     with started(tmp_path, 5) as nodes, ThreadPoolExecutor(ROWS) as threads:
+        own = inside(nodes[0])
+        own.sql("CREATE TABLE plain (id integer PRIMARY KEY); CREATE COLLECTION notes PARTITION BY HASH (_id)")
+        live, changes, spread_changes = own.live("TABLE plain"), own.changes(["plain"]), own.changes(["account"])
+        assert live.next(PATIENCE_S).rows == []
         groups = nodes[0].home.member.groups.map.groups
         gone = next(group for group in groups if 1 not in group.nodes).nodes[:2]
         down = {group.number for group in groups if {*gone} <= {*group.nodes}}
@@ -221,3 +226,34 @@ def test_a_group_without_a_majority_stops_its_own_rows_only(tmp_path: Path) -> N
             assert int(str(error).split()[1]) in down
         with connect(nodes[0]) as db:
             db.kv.put(b"the root", b"goes on")
+            before = inside(nodes[0]).timestamp
+            db.sql("INSERT INTO plain VALUES (7)")
+            assert db.graphql("{ plainAggregate { count } }").data == {"plainAggregate": {"count": 1}}
+        with pytest.raises(GroupUnavailable):
+            spread_changes.next(PATIENCE_S)
+        assert live.next(PATIENCE_S).steps == (("added", 0, None, (7,)),)
+        for stream in (changes, own.changes(["plain"], since=before)):
+            assert [change.new for change in stream.next(PATIENCE_S).changes] == [(7,)]
+            stream.close()
+        live.close()
+        with closing(own.session()) as session:
+            (database,) = described(session).databases
+        assert {relation.name: relation.row_estimate for relation in database.relations} == {
+            "account": None, "notes": None, "plain": 1}
+
+
+def test_a_feed_follows_a_table_into_the_groups_and_back(cluster: list[Nearby]) -> None:
+    db = inside(cluster[1])
+    db.sql("CREATE TABLE moving (id integer PRIMARY KEY)")
+    before, steps = db.timestamp, ["PARTITION BY HASH (id)", "REMOVE PARTITIONING", "ADD CHECK (id > 0)"]
+    with db.changes(["moving"]) as following:
+        for number, step in enumerate(steps, 1):
+            db.sql(f"ALTER TABLE moving {step}")
+            db.sql(f"INSERT INTO moving VALUES ({number}), ({number + 10})")
+            db.sql("DELETE FROM moving")
+        with db.changes(["moving"], since=before) as resumed:
+            for stream in (following, resumed):
+                rows: list[int] = []
+                while 13 not in rows:
+                    rows += [change.new[0] for change in stream.next(PATIENCE_S).changes if change.new]
+                assert sorted(rows) == [1, 2, 3, 11, 12, 13]

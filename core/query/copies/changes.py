@@ -184,7 +184,8 @@ class ChangedKeys:
     def _open(self, timestamp: int | None) -> None:
         from phantomdb.core.storage.feed import open_feed
         try:
-            feed = open_feed(self._store, ROWS_PREFIX, timestamp, COMMIT_BYTES)
+            feed = open_feed(self._store, ROWS_PREFIX, timestamp, COMMIT_BYTES,
+                             wanted=lambda _until: [int.from_bytes(prefix, "big") for prefix in self._tables])
         except PhantomError:
             return
         self._close_feed()

@@ -6,7 +6,8 @@
        group 8     20           29    --> 17, 20, 23, 26, 29, each with its writes from all
 
 A read at T leaves no commit at or below T to come, so the order is final. Until a table is spread, the root's own
-cursor does all the work.
+cursor does all the work. The groups are not asked for a reader that wants only tables of the root, so it goes on while
+one of them is down.
 """
 from __future__ import annotations
 
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from phantomdb.core._ext.storage.feed import FeedCursor
+    from phantomdb.core.storage.feed import Wanted
     from phantomdb.core.storage.spread.routing import Routing
     from phantomdb.core.storage.store import LocalStore
 
@@ -51,9 +53,10 @@ class _Source:
 class SpreadFeed:
     """Implements feed.Feed. `open_own` opens the root's cursor at `from_ts`."""
 
-    def __init__(self, store: LocalStore, from_ts: int | None, batch_bytes_max: int, open_own: Callable[[], FeedCursor]
-                 ) -> None:
+    def __init__(self, store: LocalStore, from_ts: int | None, batch_bytes_max: int, open_own: Callable[[], FeedCursor],
+                 wanted: Wanted) -> None:
         self._store, self._engine, self._batch_bytes_max = store, store.engine, batch_bytes_max
+        self._wanted = wanted
         self._rows = KeySpace(store.engine, TABLES[0])
         self._root = Changes(store, batch_bytes_max)
         self._sources: dict[int, _Source] = {}
@@ -154,7 +157,8 @@ class SpreadFeed:
         routing, until = self._engine.routing, self._until
         assert routing is not None
         routing.rules.trees_of(*_EVERYTHING, until)          # waits for large transactions to arrive in the root
-        owners = routing.router.owners()
+        wanted = self._wanted(until)
+        owners = routing.router.owners() if routing.rules.any_spread(wanted, self.position_ts) else b""
         trees = {ROOT: 0} | (groups_of(ALL_TREES, owners) if owners else {})
         if trees != {group: source.trees for group, source in self._sources.items()}:
             self._sources = {group: _Source(own, self.position_ts) for group, own in trees.items()}

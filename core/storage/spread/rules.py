@@ -9,6 +9,7 @@ A transaction reads by the rules of its snapshot, and writes by those that it le
 from __future__ import annotations
 
 import time
+from collections.abc import Iterable
 from typing import Final
 
 from phantomdb.core._ext.spread.placement import Rule
@@ -71,6 +72,16 @@ class Rules:
     def is_spread(self, number: int) -> bool:
         """Whether the id has a rule now."""
         return self._find(number, self.newest())[0] is not None
+
+    def any_spread(self, numbers: Iterable[int] | None, since: int) -> bool:
+        """Whether one of the ids may have had a rule at any moment from `since` on. None stands for all."""
+        if numbers is None:
+            return True
+        # The rules are asked first: one that is removed in between is then found as a change.
+        keys = [number.to_bytes(ID_BYTES, "big") for number in numbers]
+        return any(self.is_spread(int.from_bytes(key, "big")) for key in keys) or (
+            rules_state(self._engine)[0] > since and any(
+                self._rows.changed_since(since, key, key + b"\0") for key in keys))
 
     def _find(self, number: int, snapshot: int) -> _Found:
         changed_ts, changes = rules_state(self._engine)
