@@ -160,7 +160,7 @@ class Connection(Resource):
 
     def _run(self, operation: str, parameters: Parameters) -> Result:
         """Runs a statement without autocommit: it may begin the transaction, and may have to be replayed."""
-        if self._session.rows is None:
+        if self._session.all_rows is None:
             if not operation.lstrip()[:5].lower().startswith(_BEGINNINGS):
                 self._begin()
             elif self._history is not None:                  # it still has the statements of the last transaction

@@ -121,6 +121,11 @@ class Session(SessionState):
         guarded: RowTransaction = _access("rows").GuardedRows(self, rows.unguarded)
         return guarded
 
+    @property
+    def rows(self) -> RowTransaction | None:
+        """The rows of the open transaction, if there is one, as the session's role may use them."""
+        return None if self.all_rows is None else self.guard(self.all_rows)
+
     def guarded(self, statement: S, catalog: Catalog) -> Guarded[S] | None:
         """The statement as it runs for the session's role; None: as it is. InsufficientPrivilege."""
         prepared: Any = self.executor.prepared
@@ -152,17 +157,17 @@ class Session(SessionState):
             raise StatementTooComplex(f"stack depth limit exceeded: triggers and functions may be nested {MAX_DEPTH} "
                                       "deep")
         rows = rows.unguarded
-        before = self._transaction, self.rows, self._owns_transaction, self.is_enclosed, self.is_read_only
+        before = self._transaction, self.all_rows, self._owns_transaction, self.is_enclosed, self.is_read_only
         if self._transaction is None and self.settings.get("default_transaction_read_only") == "on":
             self.is_read_only = True
-        self._transaction, self.rows, self._owns_transaction = rows.transaction, rows, False
+        self._transaction, self.all_rows, self._owns_transaction = rows.transaction, rows, False
         self.is_enclosed = self.is_enclosed or is_enclosed
         self.depth += 1
         try:
             return function()
         finally:
             self.depth -= 1
-            self._transaction, self.rows, self._owns_transaction, self.is_enclosed, self.is_read_only = before
+            self._transaction, self.all_rows, self._owns_transaction, self.is_enclosed, self.is_read_only = before
 
     def run_routine(self, function: Callable[[], T]) -> T:
         """Runs DO or CALL: one statement, whose own statements see what is committed when each begins."""
@@ -209,10 +214,10 @@ class Session(SessionState):
     def check_deferred(self) -> None:
         """Checks deferred constraints before a joined transaction commits. IntegrityViolation."""
         self.backend.require_alive()
-        if self.rows is not None:
-            self._check_deferred(self.rows)
+        if self.all_rows is not None:
+            self._check_deferred(self.all_rows)
             if self._temporary.are_used:                     # this session ends with the transaction
-                self._drop_temporary(self.rows)
+                self._drop_temporary(self.all_rows)
 
     def leave(self) -> list[BuildIndex]:
         """Ends this session after its joined transaction has ended. Returns the indexes to build() after a commit."""
@@ -224,8 +229,8 @@ class Session(SessionState):
     def _start(self, transaction: KeyTransaction) -> None:
         self._transaction, self._owns_transaction = transaction, True
         transaction.holder.pid, self.backend.transaction_started_s = self.backend.number, time.time()
-        self.rows = self._all_rows_of(transaction)
-        self._stored_version = self.rows.catalog.stored_version
+        self.all_rows = self._all_rows_of(transaction)
+        self._stored_version = self.all_rows.catalog.stored_version
         self.is_failed = False
         self._savepoints.clear()
 
@@ -267,11 +272,11 @@ class Session(SessionState):
             self._end()
 
     def _end(self, is_committed: bool = False) -> None:
-        if is_committed and self.rows is not None and self._temporary.are_used:
-            self._keep_temporary(self.rows.catalog)
+        if is_committed and self.all_rows is not None and self._temporary.are_used:
+            self._keep_temporary(self.all_rows.catalog)
         if self._settings_before is not None:
             self._end_settings(is_committed)
-        self._transaction = self.rows = None
+        self._transaction = self.all_rows = None
         self.is_failed = False
         self._savepoints.clear()
         self._later.clear()

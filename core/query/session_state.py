@@ -119,7 +119,7 @@ class SessionState:
         self._locks_inside: set[Hashable] = set()            # taken by enclosed ones in the tries of a statement
         self._is_behind_lock = False                         # ... one of them after the snapshot of this try
         self._transaction: KeyTransaction | None = None
-        self.rows: RowTransaction | None = None               # of the open transaction
+        self.all_rows: RowTransaction | None = None          # of the open transaction, whatever the role may see
         self._stored_version = 0                             # of the catalog in the store that it sees
         self._is_alone = False                               # a statement runs in a transaction of its own
         self.is_failed = False                               # a statement failed: only a rollback is possible
@@ -185,7 +185,7 @@ class SessionState:
         """The fields of a table. Those found in documents tell of these, so a role gets them only if it sees all."""
         if table.is_flexible and self.role is not Role.ADMIN and not self.rights.sees_all(table):
             return self.engine.fields.declared(table)
-        return self.engine.fields.of(table, self.rows)
+        return self.engine.fields.of(table, self.all_rows)
 
     def require_role(self, name: str | None, setting: str) -> None:
         """Checks a value for the setting "role" or "session_authorization"; None: its default. InvalidParameterValue:
@@ -239,7 +239,7 @@ class SessionState:
 
     def context_without_rows(self) -> StatementContext:
         """The context for what is computed from the user, the settings and the time alone."""
-        return StatementContext(now=self.engine.tables.clock() if self.rows is None else self.rows.now,
+        return StatementContext(now=self.engine.tables.clock() if self.all_rows is None else self.all_rows.now,
                                 timezone=self.scope[1], user=self.user, session_user=self.session_user, role=self.role,
                                 database=self.name, search_path=self.search_path, configuration=self._configuration())
 
@@ -354,24 +354,24 @@ class SessionState:
             self._is_behind_lock |= transaction.snapshot_timestamp < self.engine.store.now()
 
     def _require(self) -> tuple[KeyTransaction, RowTransaction]:
-        if self._transaction is None or self.rows is None:
+        if self._transaction is None or self.all_rows is None:
             raise InvalidTransactionState("there is no transaction in progress")
-        return self._transaction, self.rows
+        return self._transaction, self.all_rows
 
     # ---------------------------------------------------------------- what it sees
 
     @property
     def catalog(self) -> Catalog:
         """The catalog that the next statement sees."""
-        if self.rows is not None:
-            if self.cancellation is None and self.rows.transaction.is_open:          # no statement is running
-                self.renew(self.rows)
-            return self.rows.catalog
+        if self.all_rows is not None:
+            if self.cancellation is None and self.all_rows.transaction.is_open:          # no statement is running
+                self.renew(self.all_rows)
+            return self.all_rows.catalog
         return self._temporary.seen_with(self.permanent_catalog())
 
     def permanent_catalog(self, rows: RowTransaction | None = None) -> Catalog:
         """The catalog of `rows` or of the next statement, without temporary objects, for caches that sessions share."""
-        rows = rows or self.rows
+        rows = rows or self.all_rows
         if rows is not None:
             return self.engine.tables.catalogs.at(rows.transaction) if self._temporary.are_used else rows.catalog
         transaction = self.probe()

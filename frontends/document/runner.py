@@ -72,7 +72,7 @@ class CollectionRunner:
 
     def read(self, transaction: Transaction | None = None, max_time_ms: int | None = None) -> Reading:
         core = self.session(transaction)
-        rows, fast = core.rows, self.fast
+        rows, fast = core.all_rows, self.fast
         snapshot: Any = None
         documents: Documents
         if rows is None and fast is not None and (plain := fast.snapshot(core)) is not None:
@@ -96,10 +96,10 @@ class CollectionRunner:
     def read_tables(self, transaction: Transaction | None = None) -> Iterator[RowTransaction]:
         """The rows of all tables at one snapshot."""
         core = self.session(transaction)
-        if core.rows is not None:
+        if core.all_rows is not None:
             if core.is_failed:
                 raise TransactionAborted
-            yield core.guard(core.rows)
+            yield core.guard(core.all_rows)
             return
         snapshot = core.probe()
         try:

@@ -201,7 +201,7 @@ class GraphqlSession:
             except FieldMismatch as error:
                 cached.read_any(error.label)
             except RequestError as error:
-                if not is_new and self.session.rows is None and (
+                if not is_new and self.session.all_rows is None and (
                         self._cache.of(self.session, self.limits, is_new=True) is not cached):
                     continue                                 # the request may be valid for the tables as they are now
                 return _response(None, error.errors)
@@ -287,7 +287,7 @@ class GraphqlSession:
 
         if not fields:
             return use([])
-        if session.rows is None and any(isinstance(field, CompiledResolver) for field in fields):
+        if session.all_rows is None and any(isinstance(field, CompiledResolver) for field in fields):
             return self._in_time(lambda: self._in_transaction(lambda: session.run(work, writes=operation.is_mutation)))
         return self._in_time(lambda: session.run(work, writes=operation.is_mutation))
 
@@ -296,7 +296,7 @@ class GraphqlSession:
         general."""
         session, fields = self.session, request.compiled.fields
         shortcuts = session.engine.shortcuts
-        if session.rows is not None:
+        if session.all_rows is not None:
             shortcuts.missed("graphql_transaction")
         elif len(fields) != 1 or fields[0].query is None or facts(fields[0].query.plan).traits & CONTEXT:
             shortcuts.missed("graphql_fields")

@@ -25,7 +25,7 @@ def catalogs(session: Session, statement: Statement, types: Sequence[Type], valu
              ) -> dict[int, Catalog]:
     """The catalogs by the locations of AS OF. `types` and `values`: of the statement's parameters. SnapshotTooOld."""
     from phantomdb.core.query.past import past_timestamp
-    now = utc_now() if session.rows is None else session.rows.now
+    now = utc_now() if session.all_rows is None else session.all_rows.now
     queries = QueryBinder(Builder(types), Names(session.catalog, session.name, session.search_path), statement.as_of)
     by_location: dict[int, Catalog] = {}
     with context.use(context.StatementContext(timezone=session.scope[1])):

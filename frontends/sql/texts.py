@@ -73,8 +73,8 @@ def run_together(sql: BaseSqlSession, statements: Sequence[Statement], *, is_kep
     tries = Tries(RETRY_TIMEOUT_S, session.lock_timeout_s)
     while True:
         session.begin()
-        assert session.rows is not None
-        transaction = session.rows.transaction
+        assert session.all_rows is not None
+        transaction = session.all_rows.transaction
         try:
             result = Result()
             for statement in statements:

@@ -45,8 +45,8 @@ class RemoteSession(QueryMethods):
         self._is_given_up = is_given_up
 
     @property
-    def rows(self) -> RemoteSession | None:
-        """Like Session.rows: None outside a transaction."""
+    def all_rows(self) -> RemoteSession | None:
+        """Like Session.all_rows: None outside a transaction."""
         return self if self.in_transaction else None
 
     @property

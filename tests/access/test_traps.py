@@ -363,3 +363,13 @@ def test_pg_sequences_shows_the_values_that_the_role_may_know(db: Any) -> None:
            "GRANT USAGE ON SEQUENCE a TO member; GRANT SELECT ON SEQUENCE b TO member")
     assert ids(user(db), "SELECT last_value FROM pg_sequences ORDER BY sequencename") == [1, 1, None]
     assert state_of(user(db), "SELECT last_value FROM a") == "42501"
+
+
+def test_the_rows_of_an_open_transaction_are_those_of_the_role(db: Any) -> None:
+    bob = user(db, "bob")
+    assert bob.rows is None
+    with bob.transaction():
+        layout = bob.rows.layout(bob.catalog.find_table("main", "public", "note").id)
+        assert [row for _, row in bob.rows.scan(layout)] == [(2, "bob", "hidden", HIDDEN)]
+        assert bob.rows.get(layout, layout.keys.encode([1])) is None
+        assert error_of(lambda: list(bob.rows.space.scan())).sqlstate == "42501"

@@ -35,7 +35,7 @@ cdef class ResultCursor:
             self._refuse()
         self._result, self.rowcount = None, -1
         try:
-            if connection._autocommit or (connection._history is None and connection._session.rows is not None):
+            if connection._autocommit or (connection._history is None and connection._session.all_rows is not None):
                 result = connection._sql.execute(operation, parameters)
             else:
                 result = connection._run(operation, parameters)

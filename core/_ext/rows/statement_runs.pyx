@@ -69,7 +69,7 @@ cdef class ReadRun(StatementRun):
     def run(self, session, parameters):
         cdef TransactionCore core
         cdef bint settles
-        rows = session.rows
+        rows = session.all_rows
         try:
             if rows is None:
                 found = self.read(None, parameters, self.version_row)
@@ -101,7 +101,7 @@ cdef class QueryRun(StatementRun):
         values = self.fits(parameters)
         if values is None or session.statement_timeout_s is not None or session.is_failed:
             return None
-        rows = session.rows
+        rows = session.all_rows
         if rows is not None:
             transaction = rows.transaction
             core, settles = transaction.core, transaction.settles
@@ -149,7 +149,7 @@ cdef class ChangeRun(StatementRun):
     cdef object applied(self, session, apply, parameters):
         if not session.may_write:
             return None
-        rows = session.rows
+        rows = session.all_rows
         if rows is not None:
             return self.applied_within(session, rows, apply, parameters)
         if session.has_work_at_commit or session.settings.get("default_transaction_read_only") == "on":

@@ -134,7 +134,7 @@ class QueryAttempt(Attempt):
     __slots__ = ()
 
     def __init__(self, caller: SessionState, catalog: Catalog) -> None:
-        super().__init__(caller, catalog, cast("TransactionCore", None), caller.rows)
+        super().__init__(caller, catalog, cast("TransactionCore", None), caller.all_rows)
 
     def call(self, function: int, arguments: Sequence[Any], _may_write: bool, columns: Sequence[Type] | None = None
              ) -> Any:

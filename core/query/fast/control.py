@@ -24,7 +24,7 @@ class Control(FastStatement):
         super().__init__(Catalog(), tag, True)
 
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
-        if parameters or session.is_failed or session.depth or (session.rows is None) != (self.tag == "BEGIN"):
+        if parameters or session.is_failed or session.depth or (session.all_rows is None) != (self.tag == "BEGIN"):
             return None
         assert isinstance(session, Session)
         if self.tag == "BEGIN":

@@ -118,9 +118,9 @@ cdef class QuickQueries:
     def answer(self, bytes data not None):
         cdef Request request = self.request(data) if PyBytes_GET_SIZE(data) <= AT_ONCE_BYTES_MAX else None
         if request is None or request.known.run_at_once is None or (
-                request.known.is_change and self.session.rows is None) or not self.run(request, False):
+                request.known.is_change and self.session.all_rows is None) or not self.run(request, False):
             return None
-        append(request.out, IDLE if self.session.rows is None else IN_TRANSACTION)
+        append(request.out, IDLE if self.session.all_rows is None else IN_TRANSACTION)
         return bytes(request.out)
 
     def run_waiting(self, Request request not None):
@@ -179,7 +179,7 @@ cdef class QuickQueries:
             return None
         known = (<dict> prepared.known).get(<bytes> fields[2] + b"," + <bytes> fields[4])
         if known is None or known.epoch != self.epoch or (
-                limit > 0 and known.writer is not None and self.session.rows is not None):   # it might be continued
+                limit > 0 and known.writer is not None and self.session.all_rows is not None):   # it might be continued
             return None
         request = request_for(known, fields[3], False)
         request.limit, request.unnamed = limit, unnamed

@@ -157,7 +157,7 @@ def call(sql: BaseSqlSession, function: Function, arguments: Sequence[Any], colu
          attempt: Attempt | None = None) -> Any:
     """The value of a function; with `columns`, its rows. With an `attempt`, it does not see the session. NoReturn, and
     the errors of its statements."""
-    rows = sql.session.rows if attempt is None else attempt
+    rows = sql.session.all_rows if attempt is None else attempt
     assert rows is not None
     _, _, signature, program = sql.session.engine.shared(Programs).of(function, rows.catalog)
     result = signature.result
@@ -270,7 +270,7 @@ def fire(sql: BaseSqlSession, table: Table, trigger: Trigger, operation: str, ne
          old: tuple[Any, ...] | None, attempt: Attempt | None) -> tuple[Any, ...] | None:
     """The row that the trigger's function returns; None: NULL. With an `attempt`, the function does not see the
     session. NoReturn, and errors of the statements in it."""
-    engine, rows = sql.session.engine, sql.session.rows if attempt is None else attempt
+    engine, rows = sql.session.engine, sql.session.all_rows if attempt is None else attempt
     assert rows is not None
     shown: Relation = table
     if table.partitioning is not None and not trigger.for_statement:

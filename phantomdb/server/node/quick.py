@@ -70,10 +70,10 @@ class QuickCalls:
         if isinstance(session.role, str):                    # the general path asks whether it may use keys and values
             answers.calls.pop("kv", None)
         answers.state, answers.generation_checked = calls.state, calls.generation_checked
-        answers.is_inside = inner is not None or session.rows is not None
+        answers.is_inside = inner is not None or session.all_rows is not None
         if not answers.is_inside:
             calls.client.set_in_transaction(False)
-        transaction = calls.transaction or (session.rows and session.rows.transaction)
+        transaction = calls.transaction or (session.all_rows and session.all_rows.transaction)
         answers.is_ready = session.engine.shortcuts.are_on and session.only_executor is None and (
             inner is None or (inner.scope == session.scope and inner.only_executor is None)) and not (
             transaction and transaction.is_holding)          # its statements may wait for locks
@@ -153,8 +153,8 @@ class QuickCalls:
     def _control(self, text: str, _number: Any, _parameters: list[Any]) -> Wire | None:
         """BEGIN, and the end of a transaction that has changed nothing."""
         session = self._calls.session
-        if self._calls.inner is not None or session.is_failed or (session.rows is None) != (text == "BEGIN") or (
-                session.rows is not None and session.rows.transaction.core.write_count):
+        if self._calls.inner is not None or session.is_failed or (session.all_rows is None) != (text == "BEGIN") or (
+                session.all_rows is not None and session.all_rows.transaction.core.write_count):
             return None
         self._calls.client.set_in_transaction(True)          # if it raises, the general path refuses BEGIN
         try:
@@ -206,6 +206,6 @@ class QuickCalls:
 
     def _ended(self, answer: Done) -> Wire:
         """The part of settle() that the end of a transaction by a call can change."""
-        is_inside = self._answers.is_inside = self._calls.session.rows is not None
+        is_inside = self._answers.is_inside = self._calls.session.all_rows is not None
         self._calls.client.set_in_transaction(is_inside)
         return Done.status, answer.value
