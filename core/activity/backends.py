@@ -124,7 +124,7 @@ class Backend:
         statement.duration_s, statement.report = time.perf_counter() - statement.clock_s, None
         self.last, self.statement = statement, None
         if self.is_terminated:
-            self.is_terminated = statement.error != SessionTerminated.code
+            self.is_terminated = not statement.error         # else the next statement tells the client
             self._let_go()
         self.all.history.note(statement, session, self)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 import sys
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
 
@@ -85,6 +86,7 @@ class History:
         self.slow_s = SLOW_S
         self.trace: Callable[[Statement, Watched, Origin], None] | None = None
         self._mutex = threading.RLock()                      # a finalizer may close a session, which runs a statement
+        self._failures: Counter[tuple[str, str]] = Counter()
         self._recent: dict[Key, Figures] = {}
         self._normalized: dict[Key, Figures] = {}
 
@@ -100,6 +102,7 @@ class History:
                 figures = self._recent[key] = Figures()
             if statement.error:
                 figures.errors += 1
+                self._failures[statement.language, statement.error] += 1
             else:
                 figures.calls += 1
                 figures.rows += max(statement.rows, 0)
@@ -116,6 +119,11 @@ class History:
         with self._mutex:
             self._normalize()
             return dict(self._normalized)
+
+    def failures(self) -> dict[tuple[str, str], int]:
+        """By language and code, since the start."""
+        with self._mutex:
+            return dict(self._failures)
 
     def reset(self) -> None:
         with self._mutex:

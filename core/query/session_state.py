@@ -250,6 +250,7 @@ class SessionState:
         """Makes a new session see what `other` sees."""
         self.login, self.is_in_definer, self.settings = other.login, other.is_in_definer, dict(other.settings)
         self._search_path, self.backend.is_user = other.search_path, other.backend.is_user
+        self.backend.protocol, self.backend.address = other.backend.protocol, other.backend.address
         self.note_role()
 
     # ---------------------------------------------------------------- settings

@@ -269,6 +269,7 @@ class GraphqlSession:
             return use(fetched)
         if self._text is not None and self._statement is None:               # only now: the fast path is not shown
             self._statement = session.backend.begin(session, "graphql", self._text)
+            session.backend.require_alive()
 
         def work(rows: RowTransaction) -> T:
             if session.permanent_catalog(rows).version != cached.schema.catalog.version:

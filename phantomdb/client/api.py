@@ -17,6 +17,7 @@ INSTEAD = {
     "options": "the options are set by the server's arguments; stats() has its figures",
     "queries": "sql(), graphql() and collection() ask the server's engine",
     "frontend": "sql(), graphql() and documents are available; other frontends are in the server's process",
+    "trace": "statements run in the server, which makes spans with `phantomdb serve --traces`",
     "ingest": "load() adds rows, and kv.write() keys"}
 
 

@@ -14,6 +14,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metri
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 from starlette.responses import Response
 
+from phantomdb.core.activity.backends import Backends
 from phantomdb.core.query.session_state import require
 from phantomdb.core.roles import Role
 from phantomdb.server.admission.counters import BOUNDS_S
@@ -36,7 +37,7 @@ class _Figures:
         self._service, self._admission = service, service.admission
 
     def collect(self) -> Iterable[Metric]:
-        return *self._requests(), *self._gauges(), *self._store()
+        return *self._requests(), self._failures(), *self._gauges(), *self._store()
 
     def _requests(self) -> Iterable[Metric]:
         for port in list(self._admission.ports):
@@ -54,6 +55,13 @@ class _Figures:
             seconds.add_sample(f"{seconds.name}_count", labels, sum(buckets))
             seconds.add_sample(f"{seconds.name}_sum", labels, total_s)
         return requests, seconds
+
+    def _failures(self) -> Metric:
+        failed = CounterMetricFamily("phantomdb_statements_failed", "Statements that have failed, whatever the answer",
+                                     labels=["language", "code"])
+        for labels, count in self._service.database.queries.shared(Backends).history.failures().items():
+            failed.add_metric(labels, count)
+        return failed
 
     def _gauges(self) -> Iterable[Metric]:
         admission, turns = self._admission, self._admission.all_turns

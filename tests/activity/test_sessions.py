@@ -89,6 +89,18 @@ def test_a_terminated_transaction_cannot_commit(db: phantomdb.Database) -> None:
     assert db.sql("SELECT n FROM item").scalar() == 0
 
 
+def test_a_session_of_graphql_goes_on_after_it_was_told(db: phantomdb.Database) -> None:
+    session = db.session()
+    session.begin()
+    db.sql("SELECT pg_terminate_backend(?)", [session.backend.number])
+    mutation = "mutation { insertItem(rows: {id: 2}) { id } }"
+    assert session.graphql(mutation).errors[0]["extensions"]["sqlstate"] == "57P01"
+    session.rollback()
+    with session.transaction():
+        assert not session.graphql(mutation).errors
+    assert db.sql("SELECT count(*) FROM item").scalar() == 2
+
+
 def test_a_role_sees_and_stops_only_its_own(db: phantomdb.Database) -> None:
     db.sql("CREATE ROLE staff; CREATE ROLE chief; GRANT staff TO chief")
     staff, chief, user = db.session(role="staff"), db.session(role="chief"), db.session(role="staff", claims={"sub": 1})
@@ -116,6 +128,8 @@ def test_requests_and_transactions_of_http(pool: ThreadPoolExecutor) -> None:
         running = pool.submit(client.post, "/sql", json={"sql": SLEEP})
         stop("cancel", "query LIKE '%report'")
         assert running.result(60).json()["error"]["code"] == StatementCancelled.code
+        client.post("/graphql", json={"query": "mutation { insertItem(rows: {id: 1}) { id } }"})
+        assert 'failed_total{code="unique_violation",language="graphql"} 1.0' in client.get("/metrics").text
         client.post("/transactions", json={})
         stop("terminate", "state = 'idle in transaction'")
         eventually(lambda: client.rows("SELECT count(*) FROM pg_stat_activity") == [[1]])
