@@ -16,7 +16,8 @@ def listen(session: SessionState, channel: str) -> None:
     and then makes the listener's channels those of the session. FeatureNotSupported."""
     backend = session.backend
     if backend.wake is None:
-        raise FeatureNotSupported(f"LISTEN outside PostgreSQL's protocol; a program calls db.listen({channel!r})")
+        raise FeatureNotSupported(f"LISTEN outside PostgreSQL's protocol; a program calls db.listen({channel!r})",
+                                  position=0)
     if backend.listener is None:
         from phantomdb.core.notifications.hub import Listener
         backend.listener = Listener(session.engine, session.name)

@@ -9,13 +9,14 @@ from collections.abc import Callable, Sequence
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.system.extensions import EXTENSION_OF
 from phantomdb.core.query import plan
+from phantomdb.core.query.builder import is_untyped
 from phantomdb.core.query.errors import (
     FeatureNotSupported, GroupingError, InvalidColumnReference, SyntaxFailure, UndefinedFunction, WindowingError,
     WrongObjectType,
 )
 from phantomdb.core.query.functions.registry import FunctionKind
 from phantomdb.core.query.planning.rewrite import references
-from phantomdb.core.values import INT, TEXT, Kind
+from phantomdb.core.values import INT, TEXT, TIMESTAMPTZ, Kind
 from phantomdb.frontends.sql import clauses as c
 from phantomdb.frontends.sql import catalog_types, record_sets
 from phantomdb.frontends.sql.binders import BaseExpressionBinder
@@ -96,6 +97,8 @@ def _spelled(binder: BaseExpressionBinder, name: str, arguments: list[Node], pos
         return builder.call(name, [plan.Literal(TEXT, field.lower()), binder.bind(arguments[1])], position)
     if name == "timezone" and len(arguments) == 2:
         zone, value = binder.bind_all(arguments)
+        if is_untyped(value):                                # PostgreSQL prefers this type
+            value = builder.cast(value, TIMESTAMPTZ)
         return builder.call("at time zone", [value, zone], position)
     return builder.call("strpos" if name == "position" else name, binder.bind_all(arguments), position)
 

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Any
@@ -73,3 +74,25 @@ def test_a_new_leader_ends_only_sessions_that_hold_something(nodes: list[Nearby]
             assert client.execute("TABLE t").fetchall() == []
             assert [one.payload for one in client.notifies(timeout=PATIENCE_S, stop_after=1)] == ["still"]
         assert [listener.next(PATIENCE_S).payload for _ in range(2)] == ["before", "after"]
+
+
+@pytest.mark.parametrize("is_spread", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_clients_of_all_nodes_take_turns_at_one_row(nodes: list[Nearby], is_spread: bool) -> None:
+    """Half of the statements may find, after their wait, that the row no longer matches."""
+    if is_spread:
+        spread(nodes[0])
+
+    def add(node: Nearby) -> int:
+        count = 0
+        with connect(node) as client:
+            client.execute(f"SET lock_timeout = '{PATIENCE_S}s'")
+            for step in (1, 2) * 3:
+                with client.transaction():
+                    count += client.execute("UPDATE t SET n = n + 1 WHERE id = 1 AND mod(n, %s) = 0", [step]).rowcount
+        return count
+
+    with connect(nodes[0]) as client, ThreadPoolExecutor(6) as threads:
+        client.execute("CREATE TABLE t (id integer PRIMARY KEY, n integer) PARTITION BY HASH (id)")
+        client.execute("INSERT INTO t VALUES (1, 0)")
+        count = sum(threads.map(add, nodes * 2))
+        assert client.execute("SELECT n FROM t").fetchall() == [(count,)]

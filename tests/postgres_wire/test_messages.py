@@ -204,3 +204,8 @@ def test_the_offset_of_a_frame_is_described_as_a_number(wire: Wire, unit: str, o
     answers = wire.ask(parse(text), describe("S"), bind(b"1"), execute(), SYNC)
     assert answers[1].body == b"\0\1" + oid.to_bytes(4)
     assert [answer.values for answer in answers if answer.letter == "D"] == [[b"1"], [b"3"], [b"5"]]
+
+
+def test_a_parameter_before_at_time_zone_is_a_moment(wire: Wire) -> None:
+    answers = wire.ask(parse("SELECT $1 AT TIME ZONE 'Asia/Tokyo'"), bind(b"2020-01-01 00:00Z"), execute(), SYNC)
+    assert answers[2].values == [b"2020-01-01 09:00:00"]
