@@ -34,7 +34,7 @@ from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.quotas import Capacity, Place, Quota
 from phantomdb.server.admission.turns import Turn
 from phantomdb.server.callers import ADDRESS, TRACE_PARENT, Callers
-from phantomdb.server.cluster.request_term import in_term
+from phantomdb.server.cluster.request_term import OnlyReads, in_term
 from phantomdb.server.failures import Forbidden
 from phantomdb.server.leases import Lease, Leases
 from phantomdb.server.users.allowances import Allowance, Allowances
@@ -280,6 +280,8 @@ class RequestSession:
         session = lease.session if lease is not None else self._service.database.session(
             user=caller.name, role=caller.role, claims=caller.claims if caller.user is None else caller.user.claims)
         session.within = self._cancellation
+        if near is not None:
+            session.commits = OnlyReads()
         session.backend.protocol, session.backend.address = "http", self._address
         session.backend.trace_parent = self._trace_parent
         try:

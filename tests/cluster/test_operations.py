@@ -213,8 +213,8 @@ def test_nodes_that_differ_are_found(nodes: list[Nearby], monkeypatch: pytest.Mo
 def test_reads_that_may_be_a_little_old_ask_nobody(nodes: list[Nearby]) -> None:
     member: Any = nodes[1].home.member
     asked = []
-    catch_up = member.node.catch_up
-    member.node.catch_up = lambda timeout_s: (asked.append(1), catch_up(timeout_s))
+    catch_up = member.transactions.catch_up
+    member.transactions.catch_up = lambda *timeout_s: (asked.append(1), catch_up(*timeout_s))
     url = f"phantomdb://{nodes[1].address}?read=nearest"
     with phantomdb.connect(url) as strict, phantomdb.connect(f"{url}&max_staleness_s=3600") as near:
         for db, asks in ((strict, True), (near, False)):

@@ -122,8 +122,8 @@ def test_nodes_come_and_go(tmp_path: Path) -> None:
                     db.sql("INSERT INTO item VALUES (?)", [number])
                     assert near.sql("SELECT max(id) FROM item").fetchall() == [(number,)], "at once, and by a follower"
                 assert near._connection().transport.address == started[1].place
-                near.sql("DELETE FROM item WHERE id > 1")    # which the leader does
-                assert near._connection().transport.address == first.place
+                near.sql("DELETE FROM item WHERE id > 1")
+                assert near._connection().transport.address == started[1].place
             assert cluster("transfer", first.url, "2") == "node 2 leads\n"
             db.sql("ALTER TABLE item ADD COLUMN name text DEFAULT 'a'")
             assert cluster("transfer", first.url, "1") == "node 1 leads\n"

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 import phantomdb
+from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.protocol import frames
 from phantomdb.protocol.link import Link
 from phantomdb.protocol.values import packed
@@ -216,12 +217,13 @@ def test_reads_of_a_few_take_no_thread(server: NodeServer, db: Any, monkeypatch:
     assert len(calls) <= 3 * 3 + 1, "two are long, and one is by no _id"
 
 
-def test_what_is_on_the_disk_is_read_by_threads(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Others would wait with the thread that serves all."""
+def test_what_is_on_the_disk_is_read_by_threads(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Others would wait with the thread that serves all. This disk has no page cache, which that thread may read."""
     calls: list[str] = []
     run = Calls.run
     monkeypatch.setattr(Calls, "run", lambda self, name, *more: calls.append(name) or run(self, name, *more))
-    with phantomdb.open(tmp_path, block_cache_bytes=0) as database, socket.create_server(("127.0.0.1", 0)) as listener:
+    with (phantomdb.open("/db", file_system=MemoryFileSystem(), block_cache_bytes=0) as database,
+          socket.create_server(("127.0.0.1", 0)) as listener):
         database.sql("CREATE TABLE item (id integer PRIMARY KEY, n integer)")
         database.sql("INSERT INTO item SELECT i, i FROM generate_series(1, 1000) AS i")
         database.collection("part").insert_many([{"_id": number} for number in range(1000)])

@@ -13,7 +13,7 @@ import phantomdb
 from phantomdb.core.errors import DatabaseLocked, FileMissing, ReadOnlyDatabase
 
 READ = """
-import os, sys, phantomdb, phantomdb.core.storage.read_only      # while it may read Python's own files
+import os, sys, uuid, phantomdb, phantomdb.core.storage.read_only      # while it may read Python's own files
 phantomdb.open(":memory:").sql("SELECT n, count(*) FROM generate_series(1, 2) AS s (n) GROUP BY n").fetchall()
 if os.geteuid() == 0:
     os.setgid(65534), os.setuid(65534)

@@ -40,7 +40,7 @@ def refused(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str],
 
 def another(item: dataclasses.Field[Any]) -> Any:
     """A value that is not the default."""
-    if item.metadata["unit"] == "path":
+    if item.metadata["unit"] == "path" or (item.metadata["kind"] is str and "choices" not in item.metadata):
         return "elsewhere"
     if item.metadata["kind"] is tuple:
         return ("one", "other")

@@ -316,7 +316,7 @@ def test_upkeep(sql: SqlSession, database: phantomdb.Database) -> None:
 
 
 @pytest.mark.parametrize("text", [
-    "LISTEN x", "SECURITY LABEL ON TABLE t IS NULL",
+    "SECURITY LABEL ON TABLE t IS NULL",
     "CLUSTER t", "COMMIT PREPARED 'x'", "PREPARE TRANSACTION 'x'", "SET TRANSACTION SNAPSHOT 'x'",
     "DECLARE c BINARY CURSOR FOR SELECT 1",
 ])

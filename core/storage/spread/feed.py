@@ -30,10 +30,9 @@ from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, TreesMoved
 from phantomdb.core.storage.spread.rules import TABLES
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Collection
 
     from phantomdb.core._ext.storage.feed import FeedCursor
-    from phantomdb.core.storage.feed import Wanted
     from phantomdb.core.storage.spread.routing import Routing
     from phantomdb.core.storage.store import LocalStore
 
@@ -54,7 +53,7 @@ class SpreadFeed:
     """Implements feed.Feed. `open_own` opens the root's cursor at `from_ts`."""
 
     def __init__(self, store: LocalStore, from_ts: int | None, batch_bytes_max: int, open_own: Callable[[], FeedCursor],
-                 wanted: Wanted) -> None:
+                 wanted: Callable[[int], Collection[int] | None]) -> None:
         self._store, self._engine, self._batch_bytes_max = store, store.engine, batch_bytes_max
         self._wanted = wanted
         self._rows = KeySpace(store.engine, TABLES[0])

@@ -37,6 +37,18 @@ class _Effects:
         return False
 
 
+class OnlyReads:
+    """The commit hooks of a request that a follower answers outside any term."""
+
+    def begin(self) -> None:
+        """A transaction begins: nothing to do."""
+
+    def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool) -> bool:
+        if (transaction.core if isinstance(transaction, KeyTransaction) else transaction).write_count:
+            raise NotLeader("a request with the header Phantom-Read: nearest may only read")
+        return False
+
+
 @contextmanager
 def in_term(term: Term | None, session: Session, cancellation: Cancellation) -> Iterator[None]:
     """Stops the block's statements when the term ends. It then raises NotLeader if nothing was committed, otherwise
