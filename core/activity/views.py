@@ -141,7 +141,7 @@ class Viewer:
     def _wait_for(self, pid: int, timeout_ms: int) -> bool:
         deadline = time.monotonic() + timeout_ms / 1000
         with stopping.waiting():
-            while any(one.pid == pid and one.state != "idle" for one in self._ask().sessions):
+            while _is_busy(self._ask(), pid):
                 if time.monotonic() >= deadline:
                     self._session.notices.append(warning(
                         f"backend with PID {pid} did not terminate within {timeout_ms} milliseconds"))
@@ -157,6 +157,11 @@ class Viewer:
             self._session.backend.all.history.reset()
         else:
             self._nodes.reset()
+
+
+def _is_busy(report: Report, pid: int) -> bool:
+    return any(one.pid == pid and one.state != "idle" for one in report.sessions) or any(
+        lock.pid == pid for lock in report.locks)
 
 
 def _moment(seconds: float) -> datetime | None:

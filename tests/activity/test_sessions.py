@@ -89,6 +89,15 @@ def test_a_terminated_transaction_cannot_commit(db: phantomdb.Database) -> None:
     assert db.sql("SELECT n FROM item").scalar() == 0
 
 
+def test_an_idle_program_keeps_its_lock_until_its_next_statement(db: phantomdb.Database) -> None:
+    session = db.session()
+    session.sql("SELECT pg_advisory_lock(1)")
+    assert db.sql("SELECT pg_terminate_backend(?, 1)", [session.backend.number]).scalar() is False
+    with pytest.raises(SessionTerminated):
+        session.sql("SELECT pg_sleep(0)")
+    assert db.sql("SELECT count(*) FROM pg_locks").scalar() == 0
+
+
 def test_a_session_of_graphql_goes_on_after_it_was_told(db: phantomdb.Database) -> None:
     session = db.session()
     session.begin()
