@@ -33,6 +33,7 @@ BLOCK = 32                           # fewest values reserved at a time
 ROW_ID_BLOCK = 4096
 LARGEST_BLOCK = 8192                 # of a follower, whose blocks double while each lasts less than BLOCK_S
 BLOCK_S = 0.25
+BLOCKS_MIN = 1024                    # in a sequence of a cluster, so that one node cannot reserve all of a short one
 RESERVE_TIMEOUT_S = 30.0
 
 # Object ids are counted like the values of a sequence whose id no object has. Keys hold them in 32 bits.
@@ -79,7 +80,8 @@ class SequenceStore:
         if not counter.left and self._store.term.is_remote:      # a reservation is a request to the leader
             before_s, counter.reserved_s = counter.reserved_s, time.monotonic()
             counter.block = min(2 * counter.block, LARGEST_BLOCK) if counter.reserved_s - before_s < BLOCK_S else BLOCK
-        return self._take(sequence, 1, counter.block, counter)
+        share = (sequence.maximum - sequence.minimum) // abs(sequence.increment) // BLOCKS_MIN
+        return self._take(sequence, 1, min(counter.block, share), counter)
 
     def note(self, sequence: Sequence, value: int) -> None:
         """Records the value that a row got in the statement running on this thread, for currval() in its session."""
@@ -112,18 +114,20 @@ class SequenceStore:
         return self._take(_OBJECT_IDS, 1, BLOCK)
 
     def current(self, sequence: Sequence) -> tuple[int, bool]:
-        """(last value, whether it was given out), as PostgreSQL shows a sequence; after a crash, the last value
-        reserved."""
+        """(last value, whether it was given out), as PostgreSQL shows a sequence; after a crash, or if another
+        node has a later block, the last value reserved. So a dump never restarts it below a value that is in use."""
         counter = _Counter(sequence) if self._store.term.is_over else self._current_counter(sequence)
         with counter.lock:
-            if counter.last is not None:
-                is_called = sequence.minimum <= counter.last <= sequence.maximum     # else all were returned
-                return (counter.last, True) if is_called else (counter.next, False)
             transaction = KeyTransaction(self._store, CATALOG_PREFIX)
             try:
-                return _read(transaction, sequence) or (sequence.start, False)
+                stored = _read(transaction, sequence) or (sequence.start, False)
             finally:
                 transaction.rollback()
+            own_end = counter.next + (counter.left - 1) * counter.sequence.increment
+            if counter.last is None or (self._store.replica is not None and stored[0] != own_end):
+                return stored
+            is_called = sequence.minimum <= counter.last <= sequence.maximum         # else all were returned
+            return (counter.last, True) if is_called else (counter.next, False)
 
     def set(self, sequence: Sequence, value: int, is_called: bool = True) -> None:
         """The next value is the one after `value`, or `value` itself with is_called=False (setval). A rollback does not

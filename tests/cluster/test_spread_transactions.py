@@ -242,6 +242,16 @@ def test_a_group_without_a_majority_stops_its_own_rows_only(tmp_path: Path) -> N
             "account": None, "notes": None, "plain": 1}
 
 
+def test_a_sequence_is_shared_by_the_nodes(cluster: list[Nearby]) -> None:
+    def on_each(text: str) -> list[int]:
+        return [inside(node).sql(text).fetchone()[0] for node in cluster]
+
+    inside(cluster[0]).sql("CREATE SEQUENCE short MAXVALUE 3; CREATE SEQUENCE wide")
+    assert on_each("SELECT nextval('short')") == [1, 2, 3]
+    largest = max(on_each("SELECT nextval('wide')"))
+    assert min(on_each("SELECT last_value FROM wide")) == largest
+
+
 def test_a_feed_follows_a_table_into_the_groups_and_back(cluster: list[Nearby]) -> None:
     db = inside(cluster[1])
     db.sql("CREATE TABLE moving (id integer PRIMARY KEY)")
