@@ -85,6 +85,8 @@ class Session(SessionState):
         self._savepoints: list[Savepoint] = []
         self._later: list[BuildIndex] = []                   # indexes to be built after the commit
         self._frontends: dict[str, Any] = {}
+        self.has_row_work = False                            # the last attempt had a definition that works on rows
+        self.is_repeated = False                             # `commits` makes the call again, after a conflict
 
     def frontend(self, name: str) -> Any:
         """The frontend `name` in this session, the same object each time. FeatureNotSupported: it is not installed."""
@@ -449,20 +451,21 @@ class Session(SessionState):
         if self.commits is not None:
             self.commits.begin()
         tries, notice_count = Tries(RETRY_TIMEOUT_S, self.lock_timeout_s), len(self.notices)
+        holds, self.has_row_work = self.is_repeated and self.has_row_work, False
         while True:
             # A single statement that is retried after each conflict satisfies "read committed" at either level.
             transaction = self._database.transaction(
-                isolation="serializable" if self.default_isolation == "serializable" else "snapshot")
+                isolation="serializable" if holds or self.default_isolation == "serializable" else "snapshot")
             rows, transaction.holder.pid = self._all_rows_of(transaction), self.backend.number
             self._later.clear()
             self._is_alone = self.is_enclosed = True
             is_committed = False
             try:
-                with self.context(rows):
-                    result = function(rows)
-                    self._run_deferred(rows)
-                    if self._temporary.at_commit and (writes or transaction.core.write_count):
-                        self._end_temporary(rows)
+                if holds:
+                    result = self._run_holding(partial(self._run_whole, function, writes), rows)
+                else:
+                    with self.context(rows):
+                        result = self._run_whole(function, writes, rows)
                 is_deferred = self.commits is not None and self.commits.take(
                     transaction, is_all=not (self._later or self._temporary.are_used))
                 if not is_deferred:
@@ -472,6 +475,7 @@ class Session(SessionState):
                 transaction.rollback()
                 tries.wait(conflict, transaction)
                 del self.notices[notice_count:]
+                holds = self.has_row_work
                 continue
             except BaseException:
                 transaction.rollback()
@@ -487,6 +491,20 @@ class Session(SessionState):
                 later, self._later = self._later, []
                 self.build(later)
             return result
+
+    def _run_whole(self, function: Callable[[RowTransaction], T], writes: bool, rows: RowTransaction) -> T:
+        result = function(rows)
+        self._run_deferred(rows)
+        if self._temporary.at_commit and (writes or rows.transaction.core.write_count):
+            self._end_temporary(rows)
+        return result
+
+    def _run_holding(self, function: Callable[[RowTransaction], T], rows: RowTransaction) -> T:
+        """A definition reads whole tables, so under steady writes it succeeds only if the writers wait."""
+        rows.transaction._begin_holding()
+        rows.transaction.holder.age = 0                      # a deadlock then ends the writer, who has less to repeat
+        self._stored_version = rows.catalog.stored_version
+        return self._run_settled(function, rows.transaction, rows)
 
     def context(self, rows: RowTransaction) -> AbstractContextManager[None]:
         """now(), current_user and the like, for the duration of a statement."""
@@ -590,6 +608,7 @@ class Session(SessionState):
         from phantomdb.core.catalog.work import EndAtCommit
         from phantomdb.core.tables import work as row_work
         from phantomdb.core.tables.rows import cover_validated
+        self.has_row_work = True
         if rows.transaction.isolation != "serializable":
             for table in {item.table for item in change.work if hasattr(item, "table")}:
                 cover_validated(rows.space, *id_range(table))

@@ -71,11 +71,16 @@ def run_together(sql: BaseSqlSession, statements: Sequence[Statement], *, is_kep
     next, and continues the transaction. `is_undone`: ROLLBACK comes next."""
     session, notices = sql.session, list(sql.notices)
     tries = Tries(RETRY_TIMEOUT_S, session.lock_timeout_s)
+    session.has_row_work = False
     while True:
-        session.begin()
+        holds = session.has_row_work and not is_kept         # as for a single definition, the writers then wait
+        session.begin("serializable" if holds else None)
         assert session.all_rows is not None
         transaction = session.all_rows.transaction
         try:
+            if holds:
+                transaction._begin_holding()
+                transaction.holder.age = 0
             result = Result()
             for statement in statements:
                 if _kind_of(statement):

@@ -5,7 +5,7 @@ import os
 import warnings
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +21,7 @@ from phantomdb.core import stopping
 from phantomdb.core.errors import CommitUnknown, ForkedProcess, GroupUnavailable, PhantomError, RetryableConflict
 from phantomdb.core.query.errors import StatementCancelled
 from phantomdb.core.storage.spread.router import WouldBlock
+from phantomdb.core.tables import work
 from phantomdb.server.catalog import described
 from phantomdb.server.failures import status_of
 
@@ -267,3 +268,34 @@ def test_a_feed_follows_a_table_into_the_groups_and_back(cluster: list[Nearby]) 
                 while 13 not in rows:
                     rows += [change.new[0] for change in stream.next(PATIENCE_S).changes if change.new]
                 assert sorted(rows) == [1, 2, 3, 11, 12, 13]
+
+
+@pytest.mark.parametrize("way", [inside, connect])
+@pytest.mark.parametrize("clause", ["", "PARTITION BY HASH (id)"])
+def test_definitions_get_through_steady_writes(cluster: list[Nearby], monkeypatch: pytest.MonkeyPatch, way: Any,
+                                               clause: str) -> None:
+    def disturbed(rows: Any, items: Any) -> Any:
+        """Another node writes a row during each attempt, until it is kept out."""
+        catalog = execute(rows, items)
+        attempts.append(1)
+        assert len(attempts) < 20
+        with suppress(RetryableConflict), other.transaction() as txn:
+            txn.sql("UPDATE busy SET n = n + 1 WHERE id = 1")
+        return catalog
+
+    db, other, execute, attempts = way(cluster[1]), inside(cluster[2]), work.execute, list[int]()
+    db.sql(f"CREATE TABLE busy (id integer PRIMARY KEY, n integer) {clause}; INSERT INTO busy VALUES (1, 0), (2, 0)")
+    with monkeypatch.context() as patch:
+        patch.setattr(work, "execute", disturbed)
+        for text in ("CREATE INDEX ON busy (n)", "ALTER TABLE busy ADD CHECK (n >= 0)",
+                     "SELECT 1; ALTER TABLE busy ALTER n SET NOT NULL"):
+            attempts.clear()
+            eventually(cluster[2].home.member.require)
+            db.sql(text)
+            assert len(attempts) > 1
+    (count,) = db.sql("SELECT n FROM busy WHERE id = 1").fetchone()
+    assert db.sql("SELECT id FROM busy WHERE n = ?", [count]).fetchall() == [(1,)]
+    db.verify()
+    db.sql("DROP TABLE busy")
+    if way is connect:
+        db.close()

@@ -100,8 +100,9 @@ class Receipts:
                         raise
                     with self._database.transaction(isolation="snapshot") as probe:
                         tries.wait(conflict, probe)
+                    self._session.is_repeated = True
         finally:
-            self._session.commits = None
+            self._session.commits, self._session.is_repeated = None, False
 
     def _once(self, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]) -> Wire:
         self._is_split, self._conflict = False, None
