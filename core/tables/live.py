@@ -169,6 +169,7 @@ class ChangeHub:
     def _loop(self, reader: _Reader) -> None:
         try:
             while self._has_subscribers():
+                batch = None
                 try:
                     now_ts, self._hurry = self.tables.store.now(), reader.hurry
                     batch = reader.next()
@@ -185,10 +186,9 @@ class ChangeHub:
                     reader = _Reader(self.tables, self._wanted_until)
                     self._start_anew(reader.position_ts)
                 except GroupUnavailable as error:
-                    self._fail_spread(error, reader.reached_ts)
-                    reader.close()
-                    reader = _Reader(self.tables, self._wanted_until)
-                    self._start_anew(reader.position_ts)
+                    self._fail_spread(error, reader.reached_ts if batch is None else batch.timestamp - 1)
+                    if batch is not None:                    # its old rows could not be read, so nobody has got it
+                        self._start_anew(batch.timestamp)
         except DatabaseClosed:
             self._fail(DatabaseClosed())
         except PhantomError as error:                        # every subscriber must learn of it
