@@ -147,6 +147,7 @@ def leave_if_told() -> None:
 
 
 def _leave(status: int) -> None:
+    threading.Timer(GRACE_S, os._exit, (status,)).start()    # pyarrow's handler waits for an S3 server that is silent
     atexit._run_exitfuncs()                                  # the log's last lines, temporary files
     with suppress(AttributeError, OSError, ValueError):      # it was closed, or nobody reads it
         sys.stdout.flush()

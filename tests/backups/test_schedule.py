@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import json
 import re
+import socket
 from contextlib import ExitStack, suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -99,6 +100,17 @@ def test_the_routes_are_an_admins(tmp_path: Path) -> None:
         assert {client.request(method, "/backups", headers=writer).status_code for method in ("GET", "POST")} == {403}
         assert client.get("/backups", headers=admin).json()["place"] is None
         assert "--backup-to" in client.post("/backups", headers=admin).text
+
+
+@pytest.mark.long
+def test_storage_that_is_silent_does_not_keep_a_server_alive(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_EC2_METADATA_DISABLED"):
+        monkeypatch.setenv(name, "true")
+    with socket.create_server(("127.0.0.1", 0)) as silent, serving(
+            tmp_path, "--backup-to", f"s3://b?endpoint=http://127.0.0.1:{silent.getsockname()[1]}&region=us-east-1"
+            ) as (process, _), silent.accept()[0]:
+        process.terminate()
+        assert process.wait(70) == 0
 
 
 @pytest.mark.long
