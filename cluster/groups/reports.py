@@ -38,7 +38,8 @@ class Reports:
 
     def of_replica(self, group: int, replica: int) -> ReplicaReport | None:
         _, report = self._last.get(node_of(replica), (0.0, None))
-        return report and next((one for one in report.replicas if (one.group, one.replica) == (group, replica)), None)
+        replicas = () if report is None else report.replicas
+        return next((one for one in replicas if (one.group, one.replica) == (group, replica)), None)
 
     def of_leaders(self) -> dict[int, ReplicaReport]:
         """By group, for those that have a leader."""

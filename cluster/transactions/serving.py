@@ -69,11 +69,10 @@ class Serving:
             try:
                 ts = 0 if group == ROOT else (await self._ticks.take(needs_room=True)).ts
                 participant = await leadership.in_store(partial(_participant, leadership, ts, trees), is_large=True)
+                leadership.require()                         # it may have ended meanwhile, as after a quick hand-over
             except PhantomError:
                 await self._tasks.sleep(RETRY_S)
             else:
-                if leadership.is_over:                       # meanwhile, as after a quick hand-over
-                    return
                 leadership.ready.set(participant)
                 self.on_held(leadership)
                 self.on_decided(leadership)

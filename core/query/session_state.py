@@ -113,7 +113,8 @@ class SessionState:
         self.within: Cancellation | None = None              # of the request that the statements belong to
         self.notices: list[str] = []                         # since the frontend has last cleared them
         # Of routines (session_routines.py):
-        self.depth = self.trigger_depth = 0                  # how many are running, one inside another
+        self.depth = 0                                       # how many are running, one inside another
+        self.trigger_depth: int = 0
         self.is_enclosed = False                             # the snapshot of a running statement must not move
         self.read_inside: set[int] | None = None             # collects the relations that they name
         self._locks_inside: set[Hashable] = set()            # taken by enclosed ones in the tries of a statement

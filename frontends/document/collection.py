@@ -202,7 +202,7 @@ class Collection:
         return [by_key[order] for order in sorted(by_key)]
 
     @_statement
-    def aggregate(self, pipeline: Pipeline, session: Transaction | None = None, let: Mapping[str, Any] | None = None,
+    def aggregate(self, /, pipeline: Pipeline, session: Transaction | None = None, let: Mapping[str, Any] | None = None,
                   comment: Any = None, *, hint: Any = None, collation: Any = None,
                   maxTimeMS: int | None = None, **others: Any) -> CommandCursor:             # noqa: N803
         """Runs a pipeline. It returns when the first documents are computed, or $out or $merge has written all."""
@@ -388,7 +388,7 @@ class Collection:
         return self.create_indexes([IndexModel(keys, **options)], session)[0]
 
     @_statement
-    def create_indexes(self, indexes: Sequence[IndexModel], session: Transaction | None = None, comment: Any = None,
+    def create_indexes(self, /, indexes: Sequence[IndexModel], session: Transaction | None = None, comment: Any = None,
                        **others: Any) -> list[str]:
         """Creates indexes and returns their names. Writers need not wait for that. DuplicateKeyError: documents have
         the same key of a unique index."""
@@ -412,7 +412,7 @@ class Collection:
             raise DuplicateKey(f"E11000 duplicate key error collection: {self.name}: {error}") from error
 
     @_statement
-    def drop_index(self, index_or_name: Any, session: Transaction | None = None, comment: Any = None, **others: Any
+    def drop_index(self, /, index_or_name: Any, session: Transaction | None = None, comment: Any = None, **others: Any
                    ) -> None:
         """Drops an index, given its name or keys. OperationFailure: there is none."""
         refuse_others("dropIndexes", others)

@@ -229,7 +229,8 @@ def balance(
 
 
 def _group(number: int, spread: dict[str, Any]) -> dict[str, Any]:
-    return next(group for group in spread["groups"] if group["group"] == number)
+    groups: list[dict[str, Any]] = spread["groups"]
+    return next(group for group in groups if group["group"] == number)
 
 
 def _say_placed(text: str, spread: dict[str, Any]) -> None:

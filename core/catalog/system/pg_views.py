@@ -5,8 +5,9 @@ import datetime
 from collections.abc import Iterable, Iterator
 from functools import partial
 
+from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Sequence, Table, View
-from phantomdb.core.catalog.system import definitions, lookup
+from phantomdb.core.catalog.system import definitions
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import current_rights, owner_name
 from phantomdb.core.catalog.system.pg_relations import has_triggers
@@ -51,8 +52,8 @@ def _indexes(context: VirtualContext) -> Iterator[Row]:
                    "indexdef": partial(definitions.index_definition, context.catalog, item, entry.index)}
 
 
-def _last_value(sequence: Sequence) -> int | None:
-    if current_rights(lookup.catalog()).hides_figures_of(sequence):
+def _last_value(catalog: Catalog, sequence: Sequence) -> int | None:
+    if current_rights(catalog).hides_figures_of(sequence):
         return None
     value, _, is_called = current().sequences.state(sequence.id, "usage")
     return value if is_called else None
@@ -66,7 +67,7 @@ def _sequences(context: VirtualContext) -> Iterator[Row]:
         yield {"schemaname": schema.name, "sequencename": item.name, "sequenceowner": owner_name(context, item),
                "data_type": str(Type(Kind.INT, item.bits)), "start_value": item.start, "min_value": item.minimum,
                "max_value": item.maximum, "increment_by": item.increment, "cycle": item.is_cyclic,
-               "cache_size": item.cache, "last_value": partial(_last_value, item)}
+               "cache_size": item.cache, "last_value": partial(_last_value, context.catalog, item)}
 
 
 def _of_session(name: str, _context: VirtualContext) -> Iterable[Row]:
