@@ -147,7 +147,9 @@ def leave_if_told() -> None:
 
 
 def _leave(status: int) -> None:
-    threading.Timer(GRACE_S, os._exit, (status,)).start()    # pyarrow's handler waits for an S3 server that is silent
+    # pyarrow's handler waits for an S3 server that is silent, and only prepares for destructors that will not run.
+    if (finalize_s3 := getattr(sys.modules.get("pyarrow.fs"), "ensure_s3_finalized", None)) is not None:
+        atexit.unregister(finalize_s3)
     atexit._run_exitfuncs()                                  # the log's last lines, temporary files
     with suppress(AttributeError, OSError, ValueError):      # it was closed, or nobody reads it
         sys.stdout.flush()
