@@ -60,6 +60,11 @@ def mended(before: GroupMap, members: Mapping[int, Members], is_lost: Callable[[
             continue
         for replica in lost:
             group = group.without(replica)
+        for replica in group.leaving:                        # such as the target of a move that was given up too late
+            if (len(group.replicas) < before.copies and replica in members[group.number].voters
+                    and node_of(replica) not in map(node_of, group.replicas) and not is_lost(group.number, replica)):
+                group = replace(group, replicas=(*group.replicas, replica),
+                                leaving=tuple(other for other in group.leaving if other != replica))
         held = Counter(node_of(replica) for other in after.groups if other.number != group.number
                        for replica in other.replicas)
         taken = {node_of(replica) for replica in group.replicas + group.leaving if not is_lost(group.number, replica)}

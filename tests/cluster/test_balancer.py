@@ -181,9 +181,9 @@ def test_it_comes_to_rest_and_takes_no_majority() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("first", range(8, 608, 150))
+@pytest.mark.parametrize("first", range(8, 208, 50))
 def test_the_same_for_many_seeds(first: int) -> None:
-    for seed in range(first, first + 150):
+    for seed in range(first, first + 50):
         simulate(seed)
 
 

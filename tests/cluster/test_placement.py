@@ -66,6 +66,15 @@ def test_a_group_that_found_no_place_gets_its_copy_later() -> None:
     assert all(group.nodes == (1, 2, 4) for group in whole.groups)
 
 
+def test_a_move_that_is_given_up_after_its_end_costs_no_copy() -> None:
+    before = first_map([1, 2, 3], 3)
+    group = before.groups[0]
+    moved = group.without(SERIAL_STEP + 1).with_replica_on(4)
+    given_up = before.with_group(msgspec.structs.replace(group, leaving=moved.replicas[-1:], serial=moved.serial))
+    after = mended(given_up, members_of(before.with_group(moved)), lambda *_: False, [2, 3, 4], {})
+    assert after.groups[0].replicas == moved.replicas
+
+
 def test_a_map_with_a_gap_is_not_believed() -> None:
     known = first_map([1, 2, 3], 3)
     data = msgspec.json.encode(known)
