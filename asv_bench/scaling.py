@@ -24,7 +24,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -169,7 +169,7 @@ class Transfers:
 
     def __init__(self, url: str, rows: int) -> None:
         self._url, self._rows, self.is_over = url, rows, threading.Event()
-        self._times: list[float] = []
+        self.times: list[float] = []
         self._failures: list[PhantomError] = []
 
     def _transfer(self, txn: Any) -> None:
@@ -185,11 +185,11 @@ class Transfers:
                 except PhantomError as error:
                     print(error, file=sys.stderr)
                     self._failures.append(error)
-                self._times.append(time.monotonic() - began)
+                self.times.append(time.monotonic() - began)
 
     def take(self) -> tuple[int, int, float, float]:
         """Since the last call: how many calls of run() ended, how many failed, their p99 and the longest."""
-        times, failures, self._times, self._failures = self._times, self._failures, [], []
+        times, failures, self.times, self._failures = self.times, self._failures, [], []
         return len(times), len(failures), statistics.quantiles(times, n=100, method="inclusive")[98], max(times)
 
 
@@ -215,7 +215,10 @@ def grow_and_shrink(cluster: Cluster, rows: int, seconds: float) -> None:
         transfers, at_rest = Transfers(url, rows), 0.0
         clients = [threads.submit(transfers.work) for _ in range(4)]
         try:
-            time.sleep(seconds)
+            while len(transfers.times) < 100 and not any(map(Future.done, clients)):
+                time.sleep(0.1)
+            for client in filter(Future.done, clients):
+                client.result()
             transfers.take()
             print("| nodes | time | `run()` | failed | p99 | against rest | longest |\n|---|---|---|---|---|---|---|")
             for name, phase in (("3", rest), ("3 to 5", grow), ("5", rest), ("5 to 3", shrink), ("3", rest)):

@@ -17,6 +17,7 @@ from isolation_checker import Workload
 from servers import Server, are_equal, eventually, is_whole, spread
 
 import phantomdb
+from phantomdb.core.errors import GroupUnavailable
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.listening import reserve
 
@@ -80,24 +81,34 @@ class Processes:
 
 
 class Subscriber:
-    """Follows the balances; each change must begin where the last one ended."""
+    """Follows the balances; each change must begin where the last one ended. A feed ends if an election takes long,
+    and is then resumed from its token."""
 
     def __init__(self, url: str, since: int) -> None:
         self.balances, self.failure = dict.fromkeys(range(ACCOUNTS), OPENING), None
-        self._db = phantomdb.connect(url)
-        self._stream = self._db.changes(["account"], since)
+        self._db, self._since = phantomdb.connect(url), since
         threading.Thread(target=self._follow, daemon=True).start()
 
     def _follow(self) -> None:
         try:
+            while True:
+                try:
+                    self._read()
+                    return
+                except GroupUnavailable as error:
+                    print("the subscriber resumes:", error)
+        except BaseException as error:
+            self.failure = error
+
+    def _read(self) -> None:
+        with self._db.changes(["account"], self._since) as self._stream:
             for batch in self._stream:
                 for change in batch.changes:
                     if change.old is not None:
                         assert self.balances[change.key[0]] == change.old[1], batch
                         self.balances[change.key[0]] = change.new[1]
                 assert sum(self.balances.values()) == ACCOUNTS * OPENING, batch
-        except BaseException as error:
-            self.failure = error
+                self._since = batch.timestamp
 
     def check(self) -> None:
         final = dict(self._db.sql("SELECT id, balance FROM account WHERE id >= 0").fetchall())

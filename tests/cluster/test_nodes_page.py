@@ -55,3 +55,14 @@ def test_groups_are_shown_by_node(browser: Browser) -> None:
     browser.servers[2].process.kill()                        # type: ignore[attr-defined]
     browser.wait("a silent node", lambda: browser.run("return document.querySelectorAll('.troubled').length") == 4)
     browser.wait("the warning", lambda: "Spread tables survive no further failure." in browser.text())
+    browser.wait("the reason", lambda: "Held up: node 3 does not answer; after 300 s its replicas" in browser.text())
+    browser.run("""void import("/console/groups.js").then(({GroupsView}) => fetch("/cluster").then(async answer => {
+        const view = new GroupsView(), cluster = await answer.json()
+        Object.assign(cluster.spread.balance, {
+            draining: [2], moves: [{group: 8, source: 2, target: 4, copied: 1024, bytes: 4096}]})
+        view.fill(cluster)
+        window.shown = [...view.moves.children].slice(0, 2).map(item => item.textContent)
+    }))""")
+    browser.wait("a move", lambda: browser.run("return window.shown"))
+    assert browser.run("return window.shown") == ["Node 2 is being drained; groups left: 4.",
+                                                  "Group 8 moves from node 2 to node 4: 1.0 KiB of 4.0 KiB"]
