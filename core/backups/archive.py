@@ -29,7 +29,11 @@ _NAME = re.compile(r"([0-9a-f]{16})-(base|part|changes)-(\d{20})-(\d{20})-(\d{1,
 
 Write = tuple[bytes, bytes | None, bytes | None]             # as feed.Change
 Commit = tuple[int, list[tuple[int, list[Write]]]]           # its timestamp, and its writes by keyspace
-Part = tuple[int, list[tuple[bytes, bytes]]]                 # a keyspace, and some of its pairs in order
+
+
+class Part(NamedTuple):
+    prefix: int
+    pairs: list[tuple[bytes, bytes]]     # some of that keyspace, in order
 
 
 class Head(msgspec.Struct):

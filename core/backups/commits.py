@@ -43,8 +43,9 @@ class Commits:
             stack.pop_all()
 
     def close(self) -> None:
-        for held in (self._kept, *self._feeds.values()):
-            held.close()
+        self._kept.close()
+        for feed in self._feeds.values():
+            feed.close()
 
     def until(self, timestamp: int) -> Iterator[Commit]:
         """The next commits, up to a snapshot that the caller holds."""

@@ -95,7 +95,7 @@ class Bucket:
         try:
             url = urlsplit(text)
             given = dict(parse_qsl(url.query, keep_blank_values=True))
-            endpoint = urlsplit(given.pop("endpoint", None) or os.environ.get("AWS_ENDPOINT_URL", ""))
+            endpoint = urlsplit(given.pop("endpoint", "") or os.environ.get("AWS_ENDPOINT_URL", ""))
         except ValueError:
             raise InvalidArgument(f"the URL of a bucket is {EXAMPLE}") from None
         region = given.pop("region", None) or os.environ.get("AWS_REGION") or "us-east-1"

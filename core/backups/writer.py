@@ -102,7 +102,7 @@ class Writer:
                 self._write(base._replace(kind=PART), part)
                 base = base._replace(number=base.number + 1)
                 between()
-        self.base = self._write(base, Head(store.format, store.options.partitions, store.stored.known))
+        self.base = self._write(base, Head(store.format, store.manifest.partitions, store.stored.known))
 
     def remove_outdated(self, kept_from: int, between: Callable[[], object] = lambda: None) -> None:
         """Leaves what a restore to the timestamp `kept_from`, or any later one, needs."""
@@ -122,7 +122,7 @@ def _parts(store: LocalStore, timestamp: int) -> Iterator[Part]:
                 pairs.append(pair)
                 size += PAIR_BYTES + len(pair[0]) + len(pair[1])
                 if size >= FILE_BYTES:
-                    yield prefix, pairs
+                    yield Part(prefix, pairs)
                     pairs, size = [], 0
         if pairs:
-            yield prefix, pairs
+            yield Part(prefix, pairs)
