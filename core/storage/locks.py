@@ -116,7 +116,9 @@ class LockTable:
         """Like acquire(), but releases the key at once, also if `owner` held it before."""
         self.acquire(owner, key, timeout_s)
         with self._mutex:
-            lock = self._locks[key]
+            lock = self._locks.get(key)
+            if lock is None or lock.owner is not owner:      # another thread has released all of the owner's
+                return
             self._held[owner].remove(lock)
             if not self._held[owner]:
                 del self._held[owner]

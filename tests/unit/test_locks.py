@@ -276,3 +276,15 @@ def test_many_owners_and_few_keys_all_come_through() -> None:
         thread.join(LONG_S)
     assert len(done) == 90
     assert is_empty(table)
+
+
+def test_an_owner_may_be_released_while_its_wait_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+    """As when its node is lost at that moment."""
+    class Young:
+        age = 1
+
+    table, owner = LockTable(), Young()
+    acquire = table.acquire
+    monkeypatch.setattr(table, "acquire", lambda *arguments: (acquire(*arguments), table.release_all(owner)))
+    table.wait_for(owner, b"key", 1)
+    assert table.try_acquire(Young(), b"key")
