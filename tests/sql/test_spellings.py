@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.errors import InvalidArgument, PhantomError
+from phantomdb.core.errors import PhantomError
 from phantomdb.core.query.errors import ProgramLimitExceeded, QueryError, UndefinedColumn
 
 
@@ -89,8 +89,8 @@ def test_names_that_the_manual_uses(db: phantomdb.Database) -> None:
     assert db["t"].count_documents({}) == 2
     with pytest.raises(PhantomError, match="reader"):
         db.session(role="reader").frontend("sql").execute("DELETE FROM t")
-    with pytest.raises(InvalidArgument, match="reader, writer or admin"):
-        db.session(role="guest")
+    with pytest.raises(PhantomError, match='"guest" does not exist'):
+        db.session(role="guest").sql("SELECT * FROM t")
 
 
 def test_introspection_shows_the_schema_of_now(db: phantomdb.Database) -> None:

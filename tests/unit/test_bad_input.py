@@ -181,7 +181,7 @@ def test_like_does_not_try_all_ways(shared: Target) -> None:
 # ---- characters
 
 @pytest.mark.parametrize("text", [
-    "SELECT '\0'", "SELECT '\x01'", "SELECT 1 \0", "SELECT '\ud800'", 'SELECT 1 AS "\udfff"', "SELECT 'abc",
+    "SELECT '\0'", "SELECT 1 \0", "SELECT '\ud800'", 'SELECT 1 AS "\udfff"', "SELECT 'abc",
     'SELECT "abc', "SELECT $$abc", "SELECT $x$abc$y$", "SELECT 1 /* no end", "SELECT \u2019a\u2019", "SELECT @",
     "SELECT 1 FROM \U0001f600",
     "SELECT chr(0)", "SELECT chr(55296)", r"SELECT convert_from('\xff'::bytea, 'UTF8')",

@@ -63,7 +63,7 @@ select timestamp '2001-02-16 20:38:40' at time zone 'America/Denver',
     timestamp '2001-02-16 20:38:40' at time zone interval '-08:00';
 select case when true then 1 else 1/0 end, coalesce(null,null,'x'), nullif('value','(none)'), greatest(1,5,3),
     least(null,2), num_nonnulls(1,null,2), num_nulls(1,null,2);
-select 5 <=> 3;
+select 5 <==> 3;
 select array_position(array['sun','mon','tue'],'mon'), array_positions(array['A','A','B','A'],'A'), array_prepend(1,
     array[2,3]), array_remove(array[1,2,3,2],2), array_replace(array[1,2,5,4],5,3), array_to_string(array[1,2,3,null,
     5],',','*'), array_upper(array[1,8,3,7],1), cardinality(array[[1,2],[3,4]]), trim_array(array[1,2,3,4,5,6],2),

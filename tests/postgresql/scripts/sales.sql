@@ -75,7 +75,7 @@ select id from sales order by random() limit 0;
 select md5(string_agg(id::text, '' order by id)) from sales where id < 5;
 select coalesce(nullif(trim('  '), ''), 'empty');
 select 'Hello' || ' ' || 'World' as greeting, length('Hello'), position('l' in 'Hello');
-select similarity('a','b');
+select likeness('a','b');
 select gen_random_uuid() is not null, length(gen_random_uuid()::text);
 select current_user = session_user, current_schema, current_catalog is not null;
 select array_agg(x) from unnest(string_to_array('3,1,2', ',')::int[]) x;
