@@ -116,7 +116,8 @@ class Transaction(KeyTransaction):
             self._at_join = session.mark()
 
 
-hide(Transaction, "age", "core", "holder", "is_holding", "lock", "refresh", "settle", "settles", "term", "use")
+hide(Transaction, "age", "core", "holder", "is_holding", "leave_turn", "lock", "refresh", "settle", "settles", "term",
+     "use")
 hide(TransactionKeyValue, "cover", "get_validated", "own_writes")
 
 

@@ -213,6 +213,8 @@ def _load(sql: BaseSqlSession, statement: Statement, table: Table, columns: list
         sql.notices += done.notes
         return Result(tag="COPY", row_count=done.rows)
     wanted = tuple(columns or _stored_names(table))
+    if not wanted and form.kind == "csv":
+        raise FeatureNotSupported("CSV for a table without columns is not supported; use the text or binary format")
     if unknown := {*form.force_null, *form.force_not_null} - {"*", *wanted}:
         raise UndefinedColumn(f'column "{min(unknown)}" of FORCE_NULL or FORCE_NOT_NULL is not referenced by COPY')
     with nesting_checked():

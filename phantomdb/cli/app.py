@@ -251,7 +251,7 @@ def export(
 
 
 @app.command(cls=BriefCommand)
-@with_options(("allow_origin", "backup_to"), limits=ServerOptions, database=Options)
+@with_options(("allow_origin",), limits=ServerOptions, database=Options)
 def serve(
     directory: Annotated[Path, typer.Argument(
         metavar="DIR", help="The folder of a database; created if there is none.", file_okay=False)],
@@ -268,7 +268,7 @@ def serve(
         show_default=False)] = None,
     postgres_port: Annotated[int | None, typer.Option(
         metavar="PORT", help="A port for PostgreSQL's clients alone; the node port answers them, too.", min=0,
-        max=65535, show_default=False)] = None,
+        max=65535, show_default=False, hidden=True)] = None,
     peer_port: Annotated[int | None, typer.Option(
         metavar="PORT", help="For the other nodes of its cluster; default: the one after --node-port.", min=1,
         max=65535, show_default=False, hidden=True)] = None,

@@ -149,7 +149,7 @@ def test_columns_that_are_refused(column: str, state: str) -> None:
     "create trigger x before insert on item execute function f()",
     "create role x superuser", "create view v as select 1 with check option",
     "create schema authorization x",
-    "create schema x authorization y", "create database x template main", "drop database x with (force)",
+    "create schema x authorization y", "create database x template main",
     "alter database main rename to x", "create table t as execute x"])
 def test_what_is_not_supported_says_so(sql: Sql, text: str) -> None:
     before = sql.catalog

@@ -15,7 +15,7 @@ from functools import partial, reduce
 from typing import IO, TYPE_CHECKING, NoReturn
 
 from phantomdb.core._ext.text.csv_records import PlainCells, records_end
-from phantomdb.core.query.errors import BadFileFormat, CharacterNotInRepertoire, FeatureNotSupported
+from phantomdb.core.query.errors import BadFileFormat, CharacterNotInRepertoire
 from phantomdb.core.query.transfer.files import BLOCK_BYTES, FileFormat, Report, match_header, opened, right_width
 from phantomdb.core.query.transfer.values import Batch
 
@@ -201,8 +201,6 @@ def batches(path: str, form: FileFormat, names: Sequence[str], report: Report | 
             dropped: Callable[[int], None] | None = None) -> Iterator[Batch]:
     """`dropped` is called with the number of empty rows skipped. BadFileFormat, CharacterNotInRepertoire."""
     first = first_record(path, form)
-    if first and not names and not form.drops_empty:
-        raise FeatureNotSupported("CSV for a table without columns is not supported; use the text or binary format")
     if not first or not names:
         return
     if len(names) != len(first) + 1 or not form.drops_empty:           # R has no heading for its row names

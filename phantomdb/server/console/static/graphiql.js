@@ -19,8 +19,9 @@ const named = type => type.ofType ? named(type.ofType) : type
 
 /** The first rows of the first table that the caller may read, or else a query that every schema answers. */
 async function firstQuery() {
-    const ask = async query => (await (await fetch(url, {method: "POST", body: JSON.stringify({query}),
-        headers: {"Content-Type": "application/json", ...key() && {Authorization: `Bearer ${key()}`}}})).json()).data
+    // For an operation of this name the fetcher gives one answer, and no stream.
+    const ask = async fields =>
+        (await fetcher({query: `query IntrospectionQuery ${fields}`, operationName: "IntrospectionQuery"})).data
     const fieldsOf = async name =>
         (await ask(`{ __type(name: "${name}") { fields { name args { name type { kind } } type { ${TYPE} } } } }`))
             .__type.fields.filter(field => field.args.every(({type}) => type.kind !== "NON_NULL"))
