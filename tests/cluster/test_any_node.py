@@ -24,6 +24,8 @@ from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.transport import Transport
 from phantomdb.server.cluster.member import Member
+from phantomdb.server.node.calls import Calls
+from phantomdb.server.node.receipts import fence_key, keyspaces
 
 
 @pytest.fixture(scope="module", params=["in the root", "spread"])
@@ -287,3 +289,20 @@ def test_rules_hold_at_every_node_as_soon_as_they_are_committed(at: list[Any]) -
         for ada in users:
             with pytest.raises(PhantomError, match="permission denied"):
                 ada.sql("SELECT id FROM memo WHERE id = ?", [1])
+
+
+def test_a_client_of_an_older_version_connects_without_a_commit_until_tables_are_spread(cluster: list[Nearby]) -> None:
+    lead(cluster, 1)
+    identity, database = os.urandom(16), cluster[0].home.database
+    assert Raw(cluster[0], session=identity).is_welcome
+    assert (keyspaces(database)[0].get(fence_key(identity)) is not None) == database.store.is_spread
+
+
+def test_a_call_that_was_held_up_commits_nothing_in_a_later_term(cluster: list[Nearby], at: list[Any],
+                                                                 monkeypatch: pytest.MonkeyPatch) -> None:
+    """Its client has sent it to the next leader by then, and may have left no fence."""
+    monkeypatch.setattr(Calls, "_end_with_term", lambda _: None)         # as if the call were on its way
+    old = Raw(cluster[0], session=os.urandom(16))
+    lead(cluster, 2)
+    assert old.call(1, *ADD) is None
+    assert one(at[2], "SELECT balance FROM account WHERE id = -1") == 0

@@ -230,7 +230,8 @@ class Calls(SessionCalls):
         if (identity := greeting.get("session")) is not None:
             self._server.sessions.enter(identity, self._peer)
             self._identity, self._window = identity, greeting.get("window", 1)
-            resumes = greeting.get("resumes", True) and role is not Role.READER and self.placement.may_write
+            resumes = (greeting.get("resumes", True) and role is not Role.READER and self.placement.may_write
+                       and not self.placement.is_only_at_leaders)
             self._take_receipts(self._server.sessions.fence(identity) if resumes else None)
             if self._server.sessions.is_sweep_due:
                 self._server.submit(self._server.sessions.sweep)
@@ -255,6 +256,7 @@ class Calls(SessionCalls):
     def _take_receipts(self, fence: bytes | None) -> None:
         assert self._identity is not None
         self.receipts = Receipts(self.database, self.session, self._identity, self._window, fence=fence)
+        self.receipts.term = self.placement.bound_term
 
     def _configure(self, settings: dict[str, str]) -> None:
         for setting in settings.items():

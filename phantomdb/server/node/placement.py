@@ -26,6 +26,7 @@ class Placement:
         self._unreachable: list[str] | None = None
         self._term: Term | None = None                       # of the last call
         self._forget_term: Callable[[], object] | None = None            # set once the session is bound to a term
+        self.bound_term: Term | None = None
         self.is_loose = False                                # the last call had a term, and the session outlives it
         self._changes_told = -1                              # see has_new_routes()
         self.has_tick = False                                # one was taken for the next call after it had arrived
@@ -41,6 +42,12 @@ class Placement:
     def may_write(self) -> bool:
         """Whether a commit can succeed here, as of the last call."""
         return self._term is not None or not self._reads_anywhere
+
+    @property
+    def is_only_at_leaders(self) -> bool:
+        """Whether each of the client's connections commits at a leader and in its log, so that no fence is needed."""
+        member = None if self._home is None else self._home.member
+        return not self._reads_anywhere and self._unreachable is None and (member is None or not member.is_spread)
 
     @property
     def needs_only_tick(self) -> bool:
@@ -83,7 +90,8 @@ class Placement:
     def bind(self) -> None:
         """The session ends with the term of its last call."""
         if self._term is not None:
-            self._forget_term, self.is_loose = self._term.watch(self._ended), False
+            self.bound_term, self.is_loose = self._term, False
+            self._forget_term = self._term.watch(self._ended)
 
     def close(self) -> None:
         if self._forget_term is not None:

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.database import Database
     from phantomdb.core.query.session import Session
+    from phantomdb.core.storage.term import Term
     from phantomdb.core.storage.transactions import KeyTransaction
 
 PREFIX = 0x72                            # b"r", of their keys in the store
@@ -63,6 +64,7 @@ class Receipts:
         self._answers: dict[int, Wire | None] = {
             number: answer if answer is None else tuple(answer)
             for row in rows if row is not None for number, _, answer in [unpacked(row)]}
+        self.term: Term | None = None                        # with which the session ends
         self._number = 0                                     # of the call that runs
         self._pending: KeyTransaction | TransactionCore | None = None
         self._is_split = False                               # the call has made several transactions
@@ -143,6 +145,8 @@ class Receipts:
     def _put(self, transaction: KeyTransaction | TransactionCore, answer: bytes) -> None:
         core = _core(transaction)
         root = TransactionKeySpace(core, PREFIX)
+        if self.term is not None and self.term.is_over:      # the transaction may have begun in the next
+            raise NotLeader
         if self._fence_key is not None:
             if root.get_validated(self._fence_key) not in (None, self._fence):       # an old one may have been swept
                 raise NotLeader("this session has gone on at another node")
