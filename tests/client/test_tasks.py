@@ -16,6 +16,7 @@ from sqlalchemy.ext.asyncio import create_async_engine
 
 import phantomdb
 from phantomdb.client.awaited import AsyncDatabase, tasks
+from phantomdb.client.connection import Connection
 from phantomdb.protocol.errors import Overloaded
 from phantomdb.server.node.calls import Calls
 
@@ -169,6 +170,25 @@ def test_tasks_share_as_many_connections_as_the_server_allows(served: Served, mo
     monkeypatch.setattr(Calls, "call_hello", limited)
     run(served.url, lambda db: asyncio.gather(*(twice(db, number) for number in range(10))))
     assert served.ids() == list(range(10))
+
+
+def test_a_refused_task_takes_the_connection_of_one_that_has_ended_meanwhile(
+        served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def program(db: AsyncDatabase) -> None:
+        async def refused_late(_: Connection) -> None:
+            await first
+            await asyncio.sleep(0)                           # its end gives the connection back
+            raise Overloaded
+
+        async def select(number: int) -> Any:
+            return (await db.sql("SELECT ?::int", [number])).scalar()
+
+        first = asyncio.create_task(select(1))
+        await asyncio.sleep(0)
+        monkeypatch.setattr(Connection, "open", refused_late)
+        assert await asyncio.gather(first, select(2)) == [1, 2]
+
+    run(served.url, program)
 
 
 def test_subscriptions_need_no_thread(served: Served) -> None:

@@ -170,11 +170,13 @@ class _Sessions:
             try:
                 return await self._pool.take()
             except (Overloaded, ConnectionLost) as error:
-                is_full = isinstance(error, Overloaded) or is_out_of_files(error)
-                if not is_full or not (self._resting or self._busy > 1) or self.loop.time() > deadline_s:
+                if not isinstance(error, Overloaded) and not is_out_of_files(error):
                     raise
-            if (connection := self._pool.take_idle() or self._take_over()) is not None:
-                return connection
+                # All other tasks may have ended while the refusal was on its way.
+                if (connection := self._pool.take_idle() or self._take_over()) is not None:
+                    return connection
+                if not (self._resting or self._busy > 1) or self.loop.time() > deadline_s:
+                    raise
             await asyncio.sleep(FULL_PAUSE_S)
 
     # ---------------------------------------------------------------- the queue
