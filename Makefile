@@ -42,7 +42,6 @@ RANGE_TOOLS := httpx hypothesis pytest pytest-xdist
 PARALLEL := -n logical --dist worksteal --ignore=tests/concurrency --ignore=tests/test_tidy.py \
   --ignore=tests/test_stubs.py
 BENCH_ARGS ?= --engines lmdb,plyvel,rocksdict,phantomdb --scale 0.2 --runs 3
-PEERS := $(wildcard ../shared/bench/kv_peers.py)
 # what a caller set for another environment must not leak into ours
 unexport PYTHONPATH PYTHONHOME PYTHONDONTWRITEBYTECODE
 
@@ -179,11 +178,7 @@ bench: $(VENV)/.bench
 	@$(BIN)/python asv_bench/everyday.py
 	@$(BIN)/python asv_bench/applications.py
 	@echo "== beside its peers"
-ifneq ($(PEERS),)
-	@$(BIN)/python $(PEERS) $(BENCH_ARGS)
-else
-	@$(BIN)/python asv_bench/compare.py
-endif
+	@$(BIN)/python asv_bench/peers/kv_peers.py $(BENCH_ARGS)
 
 # uv finds versions for every Python and platform; to install them takes pip alone. What has a version keeps it in `lock`.
 COMPILE = UV_CUSTOM_COMPILE_COMMAND="make lock" $(BIN)/uv pip compile -q --universal --no-annotate

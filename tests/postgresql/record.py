@@ -1,7 +1,8 @@
 """Records what PostgreSQL answers to the scripts of other projects, for test_recorded_answers.py.
 
-    python tests/postgresql/record.py ../shared/suites duckdb risingwave
+    python tests/postgresql/record.py FOLDER duckdb risingwave
 
+FOLDER has a folder with the sqllogictest scripts of each project.
 A script is run by a private PostgreSQL and by PhantomDB, each with an empty schema: the statements that PostgreSQL's
 own run has passed (postgresql15-*.tsv). Kept are those to which both give the same answer; the others are printed.
 """
