@@ -31,7 +31,7 @@ class QueryError(PhantomError):
 
 
 class FeatureNotSupported(QueryError):
-    code, sqlstate, advice = "feature_not_supported", "0A000", "this is not supported; docs/status.md lists what is"
+    code, sqlstate, advice = "feature_not_supported", "0A000", "this is not supported; docs/statements.md lists what is"
 
 
 # ---- the text

@@ -11,11 +11,13 @@ from pathlib import Path
 
 import pytest
 
+import phantomdb
+
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = [ROOT / "README.md", ROOT / "clients" / "javascript" / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 PYTHON_BLOCK = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
 MODULE = re.compile(r"`((?:[\w.]+/)*\w+\.(?:pyx|pxd|py))\b")
-ELSEWHERE = ("kv_peers.py", "sql_peers.py", "doc_peers.py", "slt_runner.py")       # docs/benchmarks.md says whose
+ELSEWHERE = ("slt_runner.py",)       # docs/conformance.md says so
 FOLDER = re.compile(r"""(?:(?:open|connect|MongoClient)\("|phantomdb:///)(\w+)\"""")
 SOURCE_FOLDERS = "phantomdb", "core", "frontends", "cluster", "tests", "asv_bench", "docs"
 PATH = re.compile(rf"`((?:{'|'.join(SOURCE_FOLDERS)}|clients)/[\w./-]*)`")
@@ -126,17 +128,29 @@ def functions(path: Path) -> set[str]:
             if isinstance(node, ast.FunctionDef | ast.ClassDef)}
 
 
-@pytest.mark.parametrize("page", ["status.md", "proofs.md"])
-def test_named_tests_exist(page: str) -> None:
-    names = named_tests(ROOT / "docs" / page)
+def test_named_tests_exist() -> None:
+    names = [name for page in PAGES for name in named_tests(page)]
     wrong = [f"{file}::{name}" for file, name in names
              if not (ROOT / file).is_file() or (name and name not in functions(ROOT / file))]
-    assert not wrong, wrong
+    assert names and not wrong, wrong
 
 
-def test_status_names_a_test_for_what_is_there() -> None:
-    rows = [line for line in (ROOT / "docs" / "status.md").read_text("utf-8").splitlines() if "| there |" in line]
-    assert rows and all(TEST_NAME.search(row) for row in rows)
+def test_status_is_one_screen_and_leads_to_the_details() -> None:
+    lines = (ROOT / "docs" / "status.md").read_text("utf-8").splitlines()
+    _, *rows = (line for line in lines if line.startswith("| "))
+    assert len(lines) <= 25 and rows and all(".md" in row for row in rows)
+
+
+def test_types_are_read_as_their_page_says() -> None:
+    table = (ROOT / "docs" / "statements.md").read_text("utf-8").partition("## Types")[2]
+    texts = {"date": "2024-05-01", "timestamp": "2024-05-01", "timestamptz": "2024-05-01", "time": "10:00",
+             "timetz": "10:00+02", "uuid": "0" * 32, "json": "{}", "jsonb": "{}", "integer[]": "{1}",
+             "inet": "127.0.0.1", "cidr": "127.0.0.0/8", "macaddr": "08:00:2b:01:02:03"}
+    said = {name: kind for names, kind in re.findall(r"^\| (`.*?`) \| `(\w+)` \|", table, re.MULTILINE)
+            for name in re.findall(r"`(.*?)`", names)}
+    with phantomdb.open(":memory:") as db:
+        read = {name: type(db.sql(f"SELECT '{texts.get(name, 1)}'::{name}").scalar()).__name__ for name in said}
+    assert len(said) > 20 and read == said
 
 
 @pytest.mark.long
