@@ -8,7 +8,7 @@ from functools import partial
 from types import TracebackType
 from typing import IO, TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 
-from phantomdb.core._ext.rows.result_cursor import ResultCursor
+from phantomdb.core._ext.rows.result_cursor import ConnectionFields, ResultCursor
 from phantomdb.core.database import Database
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.instead import CONNECTION, lead
@@ -25,14 +25,13 @@ if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.storage.transactions import Isolation
-    from phantomdb.dbapi_repetition import History
 
 T = TypeVar("T")
 Parameters = Sequence[Any] | Mapping[str, Any]
 _BEGINNINGS = ("begin", "start")         # these begin the transaction themselves
 
 
-class Connection(Resource):
+class Connection(Resource, ConnectionFields):
     """Made by dbapi.connect(). As a context manager it commits at the end of the block, or rolls back on an
     exception; it stays open."""
 
@@ -40,7 +39,6 @@ class Connection(Resource):
     DataError, OperationalError, IntegrityError = DataError, OperationalError, IntegrityError
     InternalError, ProgrammingError, NotSupportedError = InternalError, ProgrammingError, NotSupportedError
 
-    _history: History | None = None      # the transaction's statements, after _repeat_conflicts()
     _is_collected = False                # closed by the garbage collector
 
     def __init__(self, database: Database, autocommit: bool, isolation: Isolation, name: str, *,
@@ -56,7 +54,7 @@ class Connection(Resource):
         except TRANSLATED as error:
             raise translated(error) from error
         self._session = session
-        self._database: Database | None = database
+        self._database = database
         self._autocommit = autocommit
 
     @property
@@ -191,7 +189,7 @@ class Connection(Resource):
             self.rollback()
 
     def __del__(self) -> None:
-        if getattr(self, "_database", None) is not None:
+        if self._database is not None:
             self._is_collected = True
             self.close()
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from phantomdb.core._ext.rows.row_changes import set_checks
@@ -86,6 +87,10 @@ def hide_values(error: QueryError, rights: Rights, catalog: Catalog) -> None:
             error.detail = None
 
 
+def _forwarded(name: str) -> Any:
+    return property(attrgetter(f"_unguarded.{name}"))
+
+
 class GuardedRows(RowTransaction):
     """The rows of a transaction as its session's role may use them. All state is that of `unguarded`."""
 
@@ -98,10 +103,15 @@ class GuardedRows(RowTransaction):
         for name, value in (("session", session), ("_unguarded", rows), ("_masks", {})):
             object.__setattr__(self, name, value)
 
-    def __getattr__(self, name: str) -> Any:
-        if name == "space":
-            self._refuse()
-        return getattr(self._unguarded, name)
+    @property
+    def space(self) -> NoReturn:
+        self._refuse()
+
+    # The fields of the base are empty here.
+    transaction, catalog, layouts, sequences, fenced, constraint_modes, make_routines, _pending = map(_forwarded, (
+        "transaction", "catalog", "layouts", "sequences", "fenced", "constraint_modes", "make_routines", "_pending"))
+    catalog_space, routines, now, fence_at, skips_last_statement = map(_forwarded, (
+        "catalog_space", "routines", "now", "fence_at", "skips_last_statement"))
 
     def __setattr__(self, name: str, value: object) -> None:
         setattr(self._unguarded, name, value)

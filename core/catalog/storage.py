@@ -16,7 +16,6 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, Protocol
-from weakref import WeakKeyDictionary
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.storage.keyspace import KeySpace
@@ -174,19 +173,14 @@ class CatalogCache:
         self._store, self._new_id = store, new_id
         self._mutex = threading.Lock()                           # guards the fields below
         self._recent: Bounded[int, Catalog] = Bounded(RECENT_COUNT)          # by version
-        # Transactions that changed the catalog, each with its view of the catalog's rows.
-        self._changing: WeakKeyDictionary[KeyTransaction, TransactionKeySpace] = WeakKeyDictionary()
         self._newest = _Newest(None, Catalog(new_id=new_id), 0)
 
     def at(self, transaction: KeyTransaction) -> Catalog:
         """The catalog as the transaction sees it: as of its snapshot, with its own changes."""
-        if self._changing:
-            with self._mutex:
-                keys = self._changing.get(transaction)
-            if keys is not None:
-                return self._known(keys)
+        if transaction._changes_catalog:
+            return self._known(TransactionKeySpace(transaction.core, CATALOG_PREFIX))
         newest = self._newest
-        if newest.since_ts <= transaction.snapshot_timestamp and self._keys.get(VERSION_KEY) == newest.row:
+        if newest.since_ts <= transaction.core.snapshot_timestamp and self._keys.get(VERSION_KEY) == newest.row:
             return newest.catalog
         try:
             return self.as_of(transaction.snapshot_timestamp)
@@ -216,8 +210,7 @@ class CatalogCache:
         encoded = encode if self._store.is_finalized() else lambda item: encode(without_descriptions(item))
         self._require_format(before, catalog, encoded)
         save(keys, before, catalog, encoded)
-        with self._mutex:
-            self._changing[transaction] = keys
+        transaction._changes_catalog = True
         self._recent.put(catalog.version, catalog)
 
     def _require_format(self, before: Catalog, catalog: Catalog, encoded: Callable[[CatalogObject], bytes]) -> None:

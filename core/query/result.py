@@ -4,7 +4,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
-from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.rows.result_fields import ResultFields
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.instead import RESULT, hide, lead
 from phantomdb.core.values import Type
@@ -38,21 +38,11 @@ class RowStream(Protocol):
     def __arrow_c_stream__(self, requested_schema: object = None) -> object: ...
 
 
-@dataclass(slots=True, eq=False)
-class Result:
+class Result(ResultFields):
     """The result of a statement. Iterating yields tuples. `row_count` is the number of rows changed or returned, or -1
     if that does not apply."""
 
-    names: tuple[str, ...] = ()
-    types: tuple[Type, ...] = ()
-    _rows: list[Row] | None = None
-    _source: ArrowSource | None = None
-    tag: str = ""
-    row_count: int = -1
-    _at: int = 0                     # rows fetched
-    _parts: Iterator[list[Row]] | None = None        # batches of a source, converted on demand
-    _part: Sequence[Row] = ()
-    _part_at: int = 0
+    __slots__ = ()
 
     @property
     def has_rows(self) -> bool:
@@ -65,14 +55,6 @@ class Result:
             if self.row_count < 0 or self._source is not None:
                 self.row_count = len(self._rows)
         return self._rows
-
-    def fetchall(self) -> list[Row]:
-        """The rows not yet fetched."""
-        rows = self._rows
-        if rows is None:
-            rows = self._all()
-        at, self._at = self._at, len(rows)
-        return rows[at:]
 
     def parts(self, size: int) -> Iterator[list[Row]]:
         """All rows in batches that are converted on demand, for a caller that reads them once."""

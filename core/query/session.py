@@ -16,6 +16,7 @@ from functools import cache, partial
 from importlib import import_module
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeVar
+from weakref import ref
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.values.field_path import FieldMismatch
@@ -68,7 +69,7 @@ class Savepoint:
     catalog: Catalog
     settings: tuple[SessionSettings, SessionSettings | None] | None
     cursors: dict[str, Cursor]
-    constraint_modes: ConstraintModes
+    constraint_modes: ConstraintModes | None
 
 
 class Session(SessionState):
@@ -81,7 +82,7 @@ class Session(SessionState):
         self._guarded: Executor | None = None
         if role is not Role.ADMIN:
             self._choose_executor()
-        self._owns_transaction = True
+        self._owns_transaction, self._make_routines = True, partial(SessionRoutines, ref(self))
         self._savepoints: list[Savepoint] = []
         self._later: list[BuildIndex] = []                   # indexes to be built after the commit
         self._frontends: dict[str, Any] = {}
@@ -178,11 +179,6 @@ class Session(SessionState):
     def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         return self.guard(self._all_rows_of(transaction))
 
-    def _all_rows_of(self, transaction: KeyTransaction) -> RowTransaction:
-        rows = super().rows_of(transaction)
-        rows.routines = SessionRoutines(self, rows)
-        return rows
-
     # ---------------------------------------------------------------- transactions
 
     def begin(self, isolation: Isolation | None = None, *, read_only: bool | None = None) -> None:
@@ -190,7 +186,7 @@ class Session(SessionState):
             raise InvalidTransactionState("there is already a transaction in progress")
         if self.commits is not None:
             self.commits.begin()
-        self._start(self._database.transaction(isolation=isolation or self.default_isolation))
+        self._start(KeyTransaction(self._database.store, None, isolation or self.default_isolation))
         if read_only is None:
             read_only = self.settings.get("default_transaction_read_only") == "on"
         self.is_read_only = read_only
@@ -204,7 +200,7 @@ class Session(SessionState):
                 not transaction.core.refresh()):
             raise InvalidTransactionState("the isolation level must be set before the first query of the transaction")
         transaction.rollback()
-        self._start(self._database.transaction(isolation=isolation))
+        self._start(KeyTransaction(self._database.store, None, isolation))
 
     def join(self, transaction: KeyTransaction) -> None:
         """Joins an open transaction of the program. Its owner commits it, not this session."""
@@ -230,10 +226,9 @@ class Session(SessionState):
 
     def _start(self, transaction: KeyTransaction) -> None:
         self._transaction, self._owns_transaction = transaction, True
-        transaction.holder.pid, self.backend.transaction_started_s = self.backend.number, time.time()
-        self.all_rows = self._all_rows_of(transaction)
-        self._stored_version = self.all_rows.catalog.stored_version
-        self.is_failed = False
+        transaction._holder.pid, self.backend.transaction_started_s = self.backend.number, time.time()
+        self.all_rows = rows = self._all_rows_of(transaction)
+        self._stored_version, self.is_failed = rows.catalog.stored_version, False
         self._savepoints.clear()
 
     def commit(self) -> None:
@@ -285,7 +280,8 @@ class Session(SessionState):
         self.is_read_only = False
         if self.cursors:
             self._end_cursors(is_committed)
-        self.release_locks(are_local=True)
+        if self.advisory_holder.locks is not None:
+            self.release_locks(are_local=True)
 
     def _end_cursors(self, is_committed: bool) -> None:
         self.cursors = {name: cursor for name, cursor in self.cursors.items() if cursor.outlives(is_committed)}
@@ -439,6 +435,8 @@ class Session(SessionState):
 
     def _check_deferred(self, rows: RowTransaction) -> None:
         """IntegrityViolation."""
+        if not self._temporary.are_used and rows.skips_last_statement():
+            return
         if rows.transaction.settles:
             self.renew(rows)
             self._run_settled(self._run_deferred, rows.transaction, rows)
@@ -454,8 +452,8 @@ class Session(SessionState):
         holds, self.has_row_work = self.is_repeated and self.has_row_work, False
         while True:
             # A single statement that is retried after each conflict satisfies "read committed" at either level.
-            transaction = self._database.transaction(
-                isolation="serializable" if holds or self.default_isolation == "serializable" else "snapshot")
+            transaction = KeyTransaction(self._database.store, None, (
+                "serializable" if holds or self.default_isolation == "serializable" else "snapshot"))
             rows, transaction.holder.pid = self._all_rows_of(transaction), self.backend.number
             self._later.clear()
             self._is_alone = self.is_enclosed = True
@@ -513,7 +511,7 @@ class Session(SessionState):
             now=rows.now, timezone=self.settings.get("timezone", "UTC"), user=self.user, database=self.name,
             session_user=self.session_user, role=self.role,
             search_path=self.search_path, configuration=self._configuration(), sequences=SessionSequences(self, rows),
-            locks=SessionLocks(self, rows), routines=SessionRoutines(self, rows), catalog=rows.catalog,
+            locks=SessionLocks(self, rows), routines=SessionRoutines(ref(self), rows), catalog=rows.catalog,
             cancellation=self.cancellation, measure=self.engine.figures.size_of, caller=(self, rows),
             process_id=self.backend.number))
 

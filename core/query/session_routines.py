@@ -52,8 +52,8 @@ class SessionRoutines:
 
     __slots__ = ("_rows", "_session")
 
-    def __init__(self, session: CallingSession, rows: RowTransaction) -> None:
-        self._session, self._rows = ref(session), ref(rows)
+    def __init__(self, session: Callable[[], CallingSession | None], rows: RowTransaction) -> None:
+        self._session, self._rows = session, ref(rows)
 
     def _running(self) -> tuple[CallingSession, RowTransaction]:
         session, rows = self._session(), self._rows()
@@ -123,7 +123,7 @@ class DetachedRoutines:
                 session.take_identity(self._caller)
             session.search_path = tuple(dict.fromkeys((schema.name, *context.current().search_path, DEFAULT_SCHEMA)))
         session = sessions[function]
-        return session.run(lambda rows: SessionRoutines(session, rows.unguarded).call(
+        return session.run(lambda rows: SessionRoutines(ref(session), rows.unguarded).call(
             function, arguments, False, columns), writes=False)
 
 

@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Literal, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.rows.session_fields import SessionFields
 from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.advisory_locks import AdvisoryHolder
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
@@ -17,14 +18,15 @@ from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S, Isolation, KeyTr
 from phantomdb.core.tables.temporary import TemporaryObjects
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.writes import LoneChanges
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.access.rights import Rights
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.cancellation import Cancellation
     from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.tables.fields import KnownFields
+    from phantomdb.core.tables.row_triggers import Routines
     from phantomdb.core.tables.rows import RowTransaction
 
 ExecutorName = Literal["row", "vector"]
@@ -46,7 +48,8 @@ class OpenDatabase(Protocol):
 
     @property
     def queries(self) -> QueryEngine: ...
-    def transaction(self, *, isolation: Isolation) -> KeyTransaction: ...
+    @property
+    def store(self) -> LocalStore: ...
 
 
 class Cursor(Protocol):
@@ -86,26 +89,26 @@ def _user_named(name: str) -> tuple[str, AnyRole]:
     return name, Role.ADMIN if name == OWNER else BUILT_IN.get(name, name)
 
 
-class SessionState:
+class SessionState(SessionFields):
     """What a statement may ask of its session, and change in it. Session (session.py) adds running statements."""
 
     def __init__(self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
                  ) -> None:
         self._database = database                            # keeps it open
-        self.engine: QueryEngine = database.queries
+        self.engine = database.queries
         self.name, self.login = name, (user, role)
         self.session_user, self.user, self.role = user, user, role           # after SET ROLE and the like
         self.may_write = role is not Role.READER
         self.is_in_definer = False                           # a function with SECURITY DEFINER is running
         self.policy_values: dict[object, tuple[object, ...]] = {}            # computed from settings: core/access
-        self.configuration: Configuration | None = None      # the frontend sets it
+        self.configuration = None                            # the frontend sets it
         self.settings: dict[str, str] = {}
         self._temporary = TemporaryObjects(name)
         self.search_path = ("public",)
-        self.statement_timeout_s: float | None = None
+        self.statement_timeout_s = None
         self.default_isolation: Isolation = "serializable"
         self.lock_timeout_s = LOCK_TIMEOUT_S                 # how long FOR UPDATE and LOCK TABLE wait
-        self.only_executor: ExecutorName | None = None       # None: whichever fits
+        self.only_executor = None                            # None: whichever fits
         self.is_read_only = False
         self.channels: frozenset[str] = frozenset()          # of LISTEN
         self.backend = Backend(self, self.engine.shared(Backends))
@@ -113,6 +116,7 @@ class SessionState:
         self.within: Cancellation | None = None              # of the request that the statements belong to
         self.notices: list[str] = []                         # since the frontend has last cleared them
         # Of routines (session_routines.py):
+        self._make_routines: Callable[[RowTransaction], Routines] | None = None
         self.depth = 0                                       # how many are running, one inside another
         self.trigger_depth: int = 0
         self.is_enclosed = False                             # the snapshot of a running statement must not move
@@ -120,7 +124,7 @@ class SessionState:
         self._locks_inside: set[Hashable] = set()            # taken by enclosed ones in the tries of a statement
         self._is_behind_lock = False                         # ... one of them after the snapshot of this try
         self._transaction: KeyTransaction | None = None
-        self.all_rows: RowTransaction | None = None          # of the open transaction, whatever the role may see
+        self.all_rows = None                                 # of the open transaction, whatever the role may see
         self._stored_version = 0                             # of the catalog in the store that it sees
         self._is_alone = False                               # a statement runs in a transaction of its own
         self.is_failed = False                               # a statement failed: only a rollback is possible
@@ -129,8 +133,8 @@ class SessionState:
         self._settings_after: SessionSettings | None = None              # what a commit leaves, after SET LOCAL
         self.sequence_values: dict[int, int] = {}            # last taken, by sequence; 0: of any
         self.advisory_holder = AdvisoryHolder()
-        self.commits: Commits | None = None
-        self.lone_changes: LoneChanges | None = None         # created on first use (fast/statements.py)
+        self.commits = None
+        self.lone_changes = None                             # created on first use (fast/statements.py)
 
     @property
     def search_path(self) -> tuple[str, ...]:
@@ -328,7 +332,7 @@ class SessionState:
         """A separate transaction that sees what is committed by now. The caller must roll it back."""
         if self.commits is not None:
             self.commits.begin()
-        return self._database.transaction(isolation="snapshot")
+        return KeyTransaction(self._database.store, None, "snapshot")
 
     def release_locks(self, *, are_local: bool | None = None) -> None:
         """Releases the advisory locks taken for the transaction, or those for the session; None: both."""
@@ -383,12 +387,18 @@ class SessionState:
             transaction.rollback()
 
     def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
+        """The rows as the transaction sees them. A Session gives those that its role may use."""
+        return self._all_rows_of(transaction)
+
+    def _all_rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         """All rows as the transaction sees them, with the temporary tables of this session. Raises NotLeader if the
         session has lost advisory locks."""
         if self.advisory_holder.locks is not None:
             self.advisory_holder.require_locks()
         rows = self.engine.tables.rows(transaction)
-        rows.catalog = self._temporary.seen_with(rows.catalog)
+        rows.make_routines = self._make_routines
+        if self._temporary.are_used:
+            rows.catalog = self._temporary.seen_with(rows.catalog)
         return rows
 
     def renew(self, rows: RowTransaction) -> None:

@@ -89,8 +89,11 @@ class TransactionKeyValue(Resource, TransactionKeySpace):
 class KeyTransaction(Resource):
     """A unit of work that takes effect completely or not at all, and in isolation. Use it in one thread at a time."""
 
-    def __init__(self, store: LocalStore, prefix: int, isolation: Isolation = "serializable",
+    _changes_catalog = False                             # core/catalog/storage.py has saved one in it
+
+    def __init__(self, store: LocalStore, prefix: int | None, isolation: Isolation = "serializable",
                  age: int | None = None, as_of: int = 0) -> None:
+        """`prefix`: that of `kv`; None: it has none."""
         if isolation not in ISOLATIONS:
             raise InvalidArgument(f"isolation must be one of {ISOLATIONS}, not {isolation!r}")
         self.isolation: Isolation = isolation
@@ -98,7 +101,8 @@ class KeyTransaction(Resource):
         self.term = store.term
         self._locks = self.term.locks
         self._holder = LockHolder(self.core.snapshot_timestamp if age is None else age)
-        self.kv = TransactionKeyValue(self.core, prefix, self.term, self._holder)
+        if prefix is not None:
+            self.kv = TransactionKeyValue(self.core, prefix, self.term, self._holder)
         self._number = 0
         self.settles = isolation == "read committed"     # each statement sees what is committed by then
         self.is_holding = False                          # also locks what it has read
@@ -257,7 +261,7 @@ class KeyTransaction(Resource):
             self.commit()
 
     def __del__(self) -> None:
-        if hasattr(self, "kv") and self.core.is_open:
+        if hasattr(self, "_holder") and self.core.is_open:
             self.rollback()
 
 

@@ -14,10 +14,11 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable, Sequence
 from decimal import Context, Decimal
+from functools import partial
 from operator import itemgetter
 from typing import Any
 
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression, only_item
 from phantomdb.core._ext.rows.row_format import ColumnIndex
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.keys import id_prefix, id_range
@@ -46,8 +47,7 @@ def after(prefix: bytes) -> bytes:
 def picker(positions: Sequence[int]) -> Callable[[Sequence[Any]], tuple[Any, ...]]:
     """A function from a sequence to the tuple of its items at `positions`."""
     if len(positions) == 1:
-        only = positions[0]
-        return lambda values: (values[only],)
+        return partial(only_item, positions[0])
     if not positions:
         return lambda values: ()
     return itemgetter(*positions)

@@ -11,9 +11,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
-from phantomdb.core._ext.rows.writes import fence
+from phantomdb.core._ext.rows.session_fields import RowsFields
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.storage import CatalogCache, fence_key
 from phantomdb.core.tables.layout_cache import LayoutCache
@@ -24,7 +23,6 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.tables.layout import TableLayout
-    from phantomdb.core.tables.row_triggers import Routines
     from phantomdb.core.storage.transactions import KeyTransaction
 
 
@@ -98,26 +96,13 @@ class TableStore:
         return RowTransaction(transaction, self.catalogs.at(transaction), self.layouts, self.sequences, self.clock)
 
 
-class RowTransaction:
+class RowTransaction(RowsFields):
     """One for each transaction that touches rows. Like the transaction, it must be used by one thread at a time.
 
     `catalog`: what the transaction sees; assign it again after the transaction changes it.
     """
 
-    __slots__ = ("__weakref__", "_clock", "_now", "_pending", "catalog", "catalog_space", "constraint_modes",
-                 "fenced", "layouts", "routines", "sequences", "space", "transaction")
-
-    def __init__(self, transaction: KeyTransaction, catalog: Catalog, layouts: LayoutCache,
-                 sequences: SequenceStore, clock: Callable[[], datetime.datetime] = utc_now) -> None:
-        self.transaction, self.catalog, self.layouts, self.sequences = transaction, catalog, layouts, sequences
-        self.space = TransactionKeySpace(transaction.core, ROWS_PREFIX)
-        self.catalog_space = TransactionKeySpace(transaction.core, CATALOG_PREFIX)
-        self.fenced: set[int] = set()                        # relations for which fence() was called
-        self._clock = clock
-        self._now: datetime.datetime | None = None
-        self._pending: PendingChecks | None = None
-        self.constraint_modes = _AS_DECLARED
-        self.routines: Routines | None = None                # of the session that writes; None: triggers run no blocks
+    __slots__ = ("__weakref__",)
 
     @property
     def unguarded(self) -> RowTransaction:
@@ -132,13 +117,6 @@ class RowTransaction:
     def writer_class(self) -> Callable[..., Any] | None:
         """What RowStatement makes its writers of; None: TableWriter."""
         return None
-
-    @property
-    def now(self) -> datetime.datetime:
-        """The time that decides which rows have expired; it is the same for the whole transaction."""
-        if self._now is None:
-            self._now = self._clock()
-        return self._now
 
     @property
     def pending(self) -> PendingChecks:
@@ -176,14 +154,6 @@ class RowTransaction:
         if writes or self.transaction.isolation != "read committed":
             for relation in relations:
                 self.fence(relation)
-
-    def fence_at(self, relations: frozenset[int], keys: tuple[bytes, ...], *, writes: bool) -> None:
-        """fence_all() for a caller that has the internal keys of the fences."""
-        if self.transaction.isolation == "read committed":
-            self.fence_all(relations, writes=writes)
-        else:
-            fence(self.transaction.core, keys)
-            self.fenced |= relations
 
     # ---- rows
 
@@ -251,7 +221,7 @@ class PendingChecks:
     def set_mode(self, names: Collection[tuple[int, str]] | None, is_deferred: bool) -> None:
         """SET CONSTRAINTS for the given (table, constraint name) pairs, or for all deferrable constraints. Constraints
         that become immediate are checked at once. IntegrityViolation."""
-        of_all, of_named = self._rows.constraint_modes
+        of_all, of_named = self._rows.constraint_modes or _AS_DECLARED
         self._rows.constraint_modes = ConstraintModes(is_deferred) if names is None else ConstraintModes(
             of_all, {**of_named, **dict.fromkeys(names, is_deferred)})
         if not is_deferred:
@@ -262,7 +232,7 @@ class PendingChecks:
         if (constraint := check.constraint(self._rows)) is None or not constraint[1].is_deferrable:
             return False
         table, definition = constraint
-        of_all, of_named = self._rows.constraint_modes
+        of_all, of_named = self._rows.constraint_modes or _AS_DECLARED
         if not of_named.get((table.id, definition.name), definition.is_deferred if of_all is None else of_all):
             return False
         self._checks[check] = None

@@ -225,7 +225,7 @@ def reads_then_other_writes(house: House, table: int, read: Any, other: Any, iso
     """`read(reader, core, layout)` in a transaction that writes, and is committed after `other`."""
     with house.database.transaction(isolation=isolation) as transaction:
         rows = RowTransaction(transaction, house.tables.catalogs.at(transaction), house.tables.layouts,
-                              house.tables.sequences)
+                              house.tables.sequences, house.tables.clock)
         layout = rows.layout(table)
         read(whole(house, layout), transaction.core, layout)
         rows.space.put(b"mark", b"")

@@ -1,5 +1,5 @@
 """The work that each run of a prepared query repeats around its RowProgram, without Python's interpreter."""
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
@@ -11,6 +11,7 @@ from phantomdb.core.tables.rows import RowTransaction
 class PlanRun:
     """The runs of a RowPlan, whose `_program()` makes another program when none is idle."""
 
+    cost: float
     read_limit: int | None
     needs_rows: bool                     # a run needs the RowTransaction, and not only its core
     has_overrun: bool                    # a run has read more than `_expected` rows
@@ -18,9 +19,9 @@ class PlanRun:
     _idle: list[tuple[RowProgram, EvaluationContext]]
     def run(self, core: TransactionCore | None, parameters: Sequence[Any], rows: RowTransaction | None = None,
             version: bytes | None = None, check: Callable[[], object] | None = None, is_profiled: bool = False,
-            may_give_up: bool = True) -> Any:
+            may_give_up: bool = True, consume: Callable[[Iterable[Any]], Any] | None = None) -> Any:
         """The rows as a list, or STALE as from RowReader. `core`: an open transaction; None: read the latest commit.
-        TooManyRows: the run gave up, if it `may_give_up`."""
+        TooManyRows: the run gave up, if it `may_give_up`. `consume`: see RowProgram.run()."""
 
 class PreparedRun:
     """The runs of a PreparedQuery, which has `row_plan(core)` and `_give_up()`."""
@@ -35,3 +36,6 @@ class PreparedRun:
     def rows(self, core: TransactionCore | None, parameters: Sequence[Any], rows: RowTransaction | None = None,
              version: bytes | None = None, check: Callable[[], object] | None = None) -> Any:
         """The result of RowPlan.run(); None: the vector executor must run it, or it needs `rows`, which are missing."""
+    def few_rows(self, core: TransactionCore, parameters: Sequence[Any], most_cost: float,
+                 consume: Callable[[Iterable[Any]], Any] | None = None) -> Any:
+        """rows(), but None if the plan costs more than that."""

@@ -1,4 +1,6 @@
 """The work that each run of a prepared query repeats around its RowProgram, without Python's interpreter."""
+from libc.math cimport INFINITY
+
 from .row_operators import TooManyRows as _TooManyRows
 
 
@@ -7,10 +9,11 @@ cdef class PlanRun:
 
     cdef public object read_limit
     cdef public bint needs_rows, has_overrun
-    cdef public double _expected
+    cdef public double cost, _expected
     cdef public list _idle
 
-    def run(self, core, parameters, rows=None, version=None, check=None, is_profiled=False, bint may_give_up=True):
+    def run(self, core, parameters, rows=None, version=None, check=None, is_profiled=False, bint may_give_up=True,
+            consume=None):
         try:
             idle = self._idle.pop()
         except IndexError:
@@ -18,7 +21,8 @@ cdef class PlanRun:
         program, context = idle
         context.rows = rows
         try:
-            return program.run(core, parameters, version, self.read_limit if may_give_up else None, check, is_profiled)
+            return program.run(core, parameters, version, self.read_limit if may_give_up else None, check, is_profiled,
+                               consume)
         finally:
             context.rows = None
             if <double> program.read_count > self._expected:
@@ -42,16 +46,22 @@ cdef class PreparedRun:
         return False
 
     def rows(self, core, parameters, rows=None, version=None, check=None):
+        return self.result(core, parameters, rows, version, check, None, INFINITY)
+
+    def few_rows(self, core, parameters, double most_cost, consume=None):
+        return self.result(core, parameters, None, None, None, consume, most_cost)
+
+    cdef object result(self, core, parameters, rows, version, check, consume, double most_cost):
         cdef PlanRun plan = self._plan
         if plan is None or self._is_stale():
             plan = self.row_plan(core)
-        if plan is None or (plan.needs_rows and rows is None):
+        if plan is None or plan.cost > most_cost or (plan.needs_rows and rows is None):
             return None
         if self._to_pass > 0:
             self._to_pass -= 1
             return None
         try:
-            result = plan.run(core, parameters, rows, version, check)
+            result = plan.run(core, parameters, rows, version, check, False, True, consume)
         except _TooManyRows:
             self._give_up()
             return None

@@ -2,8 +2,20 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Self
 
+from phantomdb.core.database import Database
 from phantomdb.core.query.result import Result
+from phantomdb.core.query.session import Session
 from phantomdb.core.values import Type
+from phantomdb.dbapi_repetition import History
+
+class ConnectionFields:
+    """What a cursor reads of its connection. Its subclass has `_run(operation, parameters)`."""
+
+    _database: Database | None           # None: it is closed
+    _session: Session
+    _sql: Any
+    _history: History | None             # the transaction's statements, if conflicts are repeated
+    _autocommit: bool
 
 class ResultCursor:
     """Its subclass has `_refuse()`, `_rows()` and `_raise(error)`."""

@@ -1,37 +1,47 @@
 """The calls of a DB-API cursor that come with every statement. phantomdb/dbapi_connection.py has the others."""
+cimport cython
+
+from .result_fields cimport ResultFields
+
+
+@cython.auto_pickle(False)
+cdef class ConnectionFields:
+    """What a cursor reads of its connection. Its subclass has `_run(operation, parameters)`."""
+
+    cdef public object _database, _session, _sql, _history, _autocommit
 
 
 cdef class ResultCursor:
     """Its subclass has `_refuse()`, `_rows()` and `_raise(error)`."""
 
-    cdef public object connection, _result, rowcount, arraysize
+    cdef readonly ConnectionFields connection
+    cdef public ResultFields _result
+    cdef public object rowcount, arraysize
     cdef public bint _is_closed
     cdef object __weakref__
 
-    def __init__(self, connection):
+    def __init__(self, ConnectionFields connection not None):
         self.connection, self.rowcount, self.arraysize = connection, -1, 1
 
     @property
     def description(self):
         """(name, type, None, None, precision, scale, None) of each column; None for a statement without rows."""
-        cdef object result = self._result
-        cdef Py_ssize_t i
-        cdef list columns
-        if result is None:
+        cdef ResultFields result = self._result
+        if result is None or (not result.names and result._source is None):
             return None
-        names = result.names
-        if not names and result._source is None:
-            return None
-        types, columns = result.types, []
-        for i in range(len(names)):
-            type_ = types[i]
-            columns.append((names[i], type_, None, None, type_.precision, type_.scale, None))
+        if result.described:
+            return result.described[:]
+        columns = [(name, type_, None, None, type_.precision, type_.scale, None)
+                   for name, type_ in zip(result.names, result.types)]
+        if result.described is not None:
+            result.described[:] = columns
         return columns
 
     def execute(self, operation, parameters=()):
         """Runs a statement and returns the cursor. Raises the errors of PEP 249."""
-        cdef object connection = self.connection
-        if self._is_closed or connection._database is None:
+        cdef ConnectionFields connection = self.connection
+        cdef ResultFields result
+        if self._is_closed or connection is None or connection._database is None:
             self._refuse()
         self._result, self.rowcount = None, -1
         try:
@@ -47,8 +57,8 @@ cdef class ResultCursor:
 
     def fetchall(self):
         """The rows that are left."""
-        cdef object result = self._result
-        if result is None or not result.names or self.connection._database is None:
+        cdef ResultFields result = self._result
+        if result is None or self.connection is None or not result.names or self.connection._database is None:
             result = self._rows()
         try:
             return result.fetchall()

@@ -33,7 +33,7 @@ class RowChange:
             unfinished: Unfinished | None = None) -> int | list[_Row]:
         """The number of changed rows, or the rows of RETURNING. Errors as of RowWriter. `unfinished`: of a statement
         with several changes, which the caller finishes."""
-    def attempt(self, core: TransactionCore, rows: RowTransaction | None, source: list[_Row], tail: Sequence[Any],
+    def attempt(self, core: TransactionCore, rows: RowTransaction | None, source: Iterable[_Row], tail: Sequence[Any],
                 is_raw: bool, routines: Routines | None) -> int | list[_Row]:
         """run() for a caller that repeats the statement after an error: it gives back the values of sequences then.
         `is_raw`: the values of an insert are not converted yet; raises TypeError if one needs that."""

@@ -85,7 +85,7 @@ cdef class RowChange:
         writer.unfinished = unfinished
         return self.run_with(writer, source, tail, False)
 
-    def attempt(self, TransactionCore core not None, rows, list source not None, tail, bint is_raw, routines):
+    def attempt(self, TransactionCore core not None, rows, source, tail, bint is_raw, routines):
         cdef RowWriter writer = RowWriter.__new__(RowWriter)
         writer.start(self.operation.rules, core, rows, self.numbers)
         writer.routines = routines

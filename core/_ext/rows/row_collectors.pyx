@@ -178,7 +178,7 @@ cdef class Folding:
             return 0
         value = self.argument.value(frame)
         if to.seen is not None and value is not None:
-            seen = as_key(self.distinct(value))
+            seen = value if self.distinct is True else as_key(self.distinct(value))
             if seen in to.seen:
                 return 0
             to.seen.add(seen)
@@ -213,8 +213,8 @@ cdef class Folding:
 @cython.final
 cdef class AggregateRows(Collector):
     """A row for each group. `keys`: (expression, key function or None). `folds`: (one of the constants above,
-    arguments, condition or None, key function for DISTINCT or None, make or finish or None). Without keys there is one
-    group, even of no rows. `saved`: positions of the keys, then of the folds."""
+    arguments, condition or None, key function for DISTINCT (True: none is needed) or None, make or finish or None).
+    Without keys there is one group, even of no rows. `saved`: positions of the keys, then of the folds."""
 
     cdef tuple keys
     cdef tuple functions             # of the keys; None: all are compared by themselves

@@ -23,6 +23,9 @@ class ColumnValue(RowExpression):
     position: int
     def __init__(self, position: int) -> None: ...
 
+def only_item(position: int, values: Sequence[Any]) -> tuple[Any]:
+    """A tuple of the value at a position that is not negative."""
+
 class Constant(RowExpression):
     """The same for every row."""
 
@@ -66,6 +69,12 @@ class ParameterTypes:
     def __len__(self) -> int: ...
     def all(self, rows: Iterable[Sequence[Any]]) -> list[Sequence[Any]] | None:
         """The same for each row of parameters."""
+
+class Strict:
+    """A function of one value that gives NULL for NULL."""
+
+    def __init__(self, function: Callable[[Any], Any]) -> None: ...
+    def __call__(self, value: Any) -> Any: ...
 
 class FunctionValue(RowExpression):
     """A function of the arguments' values. Strict: NULL when one of them is."""

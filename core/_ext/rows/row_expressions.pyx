@@ -125,6 +125,10 @@ cdef class ColumnValue(RowExpression):
         return item_at(row, self.position)
 
 
+def only_item(Py_ssize_t position, values):
+    return (item_at(values, position),)
+
+
 @cython.final
 cdef class Constant(RowExpression):
     """The same for every row."""
@@ -265,6 +269,19 @@ cdef class ParameterTypes:
 # -------------------------------------------------------------------- functions
 
 @cython.final
+cdef class Strict:
+    """A function of one value that gives NULL for NULL."""
+
+    cdef object function
+
+    def __init__(self, function):
+        self.function = function
+
+    def __call__(self, value):
+        return None if value is None else self.function(value)
+
+
+@cython.final
 cdef class FunctionValue(RowExpression):
     """A function of the arguments' values. Strict: NULL when one of them is."""
 
@@ -275,7 +292,8 @@ cdef class FunctionValue(RowExpression):
     cdef RowExpression second
 
     def __init__(self, function, arguments, bint is_strict):
-        self.function, self.is_strict = function, is_strict
+        self.function = (<Strict> function).function if is_strict and type(function) is Strict else function
+        self.is_strict = is_strict
         self.arguments = expressions(arguments)
         if self.arguments:
             self.first = self.arguments[0]

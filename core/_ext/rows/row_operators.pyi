@@ -28,6 +28,12 @@ class Operator:
     @property
     def seconds(self) -> float: ...
 
+class RowSource:
+    """The rows of a run, computed one at a time while it lasts."""
+
+    def __iter__(self) -> RowSource: ...
+    def __next__(self) -> tuple[Any, ...]: ...
+
 class RowProgram:
     """A query ready to run: a tree of operators, and where in a frame of `width` the columns of its result are. For
     one run at a time. `context`: its `parameters` are those of the run. `subqueries`: the SubqueryRows in its
@@ -41,8 +47,12 @@ class RowProgram:
     def read_count(self) -> int:
         """Rows read by the last run."""
     def run(self, core: TransactionCore | None, parameters: Sequence[Any], version: bytes | None = None,
-            read_limit: int | None = None, check: Callable[[], object] | None = None, is_profiled: bool = False) -> Any:
-        """The rows as a list of tuples. `core`: an open transaction, which tracks the reads. If it is None, the newest
+            read_limit: int | None = None, check: Callable[[], object] | None = None, is_profiled: bool = False,
+            consume: Callable[[Iterable[Any]], Any] | None = None) -> Any:
+        """The rows as a list of tuples, or what `consume` makes of them. That may write: it gets the rows one at a
+        time only from a single scan, which does not see later writes.
+
+        `core`: an open transaction, which tracks the reads. If it is None, the newest
         commit is read, and the result is STALE if `version` is set and differs from the catalog's version row.
         TooManyRows: more than `read_limit` rows were read. `check` is called periodically, and raises to end the
         run. Errors of expressions; CorruptionError."""

@@ -167,6 +167,24 @@ cdef uint64_t _with_lists(uint64_t read_limit, parameters) except? 0:
     return read_limit
 
 
+@cython.final
+cdef class RowSource:
+    """The rows of a run, computed one at a time while it lasts."""
+
+    cdef Operator root
+    cdef Execution execution         # None: there are no more
+    cdef tuple outputs
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        if self.execution is None or not pull(self.root, self.execution):
+            self.execution = None
+            raise StopIteration
+        return pick(self.execution.frame, self.outputs)
+
+
 cdef class RowProgram:
     """A query ready to run: a tree of operators, and where in a frame of `width` the columns of its result are. For
     one run at a time. `subqueries`: the SubqueryRows in its expressions."""
@@ -177,6 +195,7 @@ cdef class RowProgram:
     cdef tuple outputs
     cdef tuple subqueries
     cdef object context
+    cdef bint ignores_later_writes
     cdef readonly uint64_t read_count
 
     def __init__(self, Engine engine not None, Operator root not None, Py_ssize_t width, outputs, context, subqueries):
@@ -185,9 +204,13 @@ cdef class RowProgram:
         for position in self.outputs:
             if not 0 <= position < width:
                 raise ValueError(f"position {position} is outside a frame of width {width}")
+        while type(root) is ComputeRows or type(root) is FilterRows:
+            root = (<ComputeRows> root).source if type(root) is ComputeRows else (<FilterRows> root).source
+        self.ignores_later_writes = not self.subqueries and getattr(root, "is_one_scan", False)
 
     def run(self, TransactionCore core, parameters, bytes version=None, read_limit=None, check=None,
-            bint is_profiled=False):
+            bint is_profiled=False, consume=None):
+        cdef RowSource source
         cdef Execution execution = Execution.__new__(Execution)
         cdef SubqueryRows subquery
         cdef list rows = []
@@ -203,9 +226,16 @@ cdef class RowProgram:
             for subquery in self.subqueries:
                 subquery.begin(execution)
             start(self.root, execution)
+            if consume is not None and self.ignores_later_writes:
+                source = RowSource.__new__(RowSource)
+                source.root, source.execution, source.outputs = self.root, execution, self.outputs
+                try:
+                    return consume(source)
+                finally:
+                    source.execution = None
             while pull(self.root, execution):
                 rows.append(pick(execution.frame, self.outputs))
-            return rows
+            return rows if consume is None else consume(rows)
         finally:
             self.read_count = execution.read_count
             self.context.parameters = ()
@@ -428,15 +458,19 @@ cdef class LimitRows(Operator):
     def __init__(self, Operator source not None, RowExpression count, RowExpression offset, number):
         self.source, self.count, self.offset, self.number = source, count, offset, number
 
+    cdef Py_ssize_t number_of(self, RowExpression expression, Execution execution, bint is_count) except -2:
+        """-1: NULL."""
+        cdef object number = expression.value(execution.frame)
+        if type(number) is not int or not 0 <= number <= 0xFFFFFFF:
+            number = self.number(number, is_count)
+        return -1 if number is None else number
+
     cdef int start(self, Execution execution) except -1:
-        cdef object number
         self.remaining, self.skipped = -1, 0
         if self.offset is not None:
-            number = self.number(self.offset.value(execution.frame), False)
-            self.skipped = 0 if number is None else number
+            self.skipped = max(self.number_of(self.offset, execution, False), 0)
         if self.count is not None:
-            number = self.number(self.count.value(execution.frame), True)
-            self.remaining = -1 if number is None else number
+            self.remaining = self.number_of(self.count, execution, True)
         start(self.source, execution)
         if self.skipped and self.remaining:
             self.skipped -= self.source.skip(execution, self.skipped)

@@ -45,6 +45,9 @@ class RangeRead(Operator):
                  bounds: tuple[bool, bool] | tuple[()] | None, tests: Iterable[RowExpression], base: int,
                  is_reverse: bool, first_rows: int = 0, array_mark: bytes | None = None, label: Any = None
                  ) -> None: ...
+    @property
+    def is_one_scan(self) -> bool:
+        """Whether it looks up no rows by their keys, and so sees no writes that follow its start."""
 
 class RangeQuery:
     """A query that is one range of `keys`, which are those of an index or of the table. `equal` gives the leading

@@ -243,6 +243,10 @@ cdef class RangeRead(Operator):
         self.tests, self.base, self.is_reverse, self.first_rows = tuple(tests), base, is_reverse, first_rows
         self.milestones = []
 
+    @property
+    def is_one_scan(self):
+        return self.index is None
+
     cdef int start(self, Execution execution) except -1:
         cdef list equal
         cdef object low = None, high = None, begin, stop

@@ -15,8 +15,10 @@ from phantomdb.core.values import Type
 
 _Row: TypeAlias = tuple[Any, ...]
 
-def set_classes(result: type[Result], refusals: tuple[type[BaseException], ...]) -> None:
-    """Sets the class of results, and the errors after which a run gives up."""
+def set_classes(result: type[Result], refusals: tuple[type[BaseException], ...], attempt: type[Attempt],
+                enter: Callable[[Any], object], leave: Callable[[Any], None]) -> None:
+    """Sets the class of results, the errors after which a run gives up, the class of attempts, and the functions that
+    make one the statement's context."""
 
 class StatementRun:
     """The fields of a fast statement."""
@@ -47,7 +49,7 @@ class QueryRun(StatementRun):
     def run(self, session: SessionState, parameters: Sequence[Any]) -> Result | None: ...
 
 class ChangeRun(StatementRun):
-    """Runs `apply`; with `needs_attempt`, through the method `_attempted` of its subclass."""
+    """Runs `apply`; with `needs_attempt`, inside an Attempt."""
 
     table: int
     apply: Callable[..., Any]
@@ -68,6 +70,12 @@ class GuardedRun(StatementRun):
     width: int
     def run(self, session: Any, parameters: Sequence[Any]) -> Any: ...
 
+class KeyRead:
+    """A read by key, whose values `key_of` takes from the parameters."""
+
+    def __init__(self, get: Callable[..., Any], key_of: Callable[[Sequence[Any]], _Row]) -> None: ...
+    def read(self, core: TransactionCore | None, parameters: Sequence[Any], version: bytes | None) -> Any: ...
+
 class ComparedRead:
     def __init__(self, get: Any, key: tuple[int, ...], compared: int, kind: type) -> None: ...
     def read(self, core: Any, parameters: Sequence[Any], version: bytes | None) -> Any: ...
@@ -83,12 +91,20 @@ class ValuesChange:
     def apply_many(self, core: TransactionCore, many: Sequence[Sequence[Any]], rows: RowTransaction | None = None,
                    attempt: Attempt | None = None) -> int | None: ...
 
-class QueryChange:
+class KeyChange:
     """Writes the rows of `read`, which `shaped` turns into source rows unless they are such already."""
 
     def __init__(self, write: Callable[..., Any], fits: ParameterTypes,
                  read: Callable[[TransactionCore, Sequence[Any]], list[_Row] | None],
                  shaped: Callable[[Iterable[_Row], _Row], Iterable[_Row]] | None) -> None: ...
+    def apply(self, core: TransactionCore, parameters: Sequence[Any], rows: RowTransaction | None = None,
+              attempt: Attempt | None = None) -> int | list[_Row] | None: ...
+
+class ScanChange:
+    """The same for the rows of a prepared query, whose plan may cost `most_cost`."""
+
+    def __init__(self, write: Callable[..., Any], fits: ParameterTypes, query: PreparedQuery, most_cost: float,
+                 shaped: Callable[[Iterable[_Row], _Row], Iterable[_Row]] | None, is_streamed: bool) -> None: ...
     def apply(self, core: TransactionCore, parameters: Sequence[Any], rows: RowTransaction | None = None,
               attempt: Attempt | None = None) -> int | list[_Row] | None: ...
 

@@ -2,7 +2,8 @@
 
     KnownTexts                   from a text to its fast statement
     ReadRun, QueryRun, ChangeRun test the session and its transaction, read or change, make the Result
-    ValuesChange, QueryChange    the `apply` of a change: from parameters to the source rows of the row writer
+    ValuesChange, KeyChange,     the `apply` of a change: from parameters to the source rows of the row writer
+    ScanChange
     GuardedRun                   puts the values that policies need before the parameters of another statement
     KeyQuery                     the query of a change that finds its row by the primary key
 """
@@ -13,19 +14,25 @@ from functools import partial
 
 from ..storage.transaction cimport TRANSACTION_OPEN, TransactionCore
 from ..storage.write_set cimport write_set_mark
+from .result_fields cimport ResultFields
 from .row_expressions import computed_rows
 from .row_operators import TooManyRows as _TooManyRows
+from .row_reader cimport is_current
 from .row_reader import STALE as _STALE
-from .writes import LoneChanges, fence
+from .session_fields cimport RowsFields, SessionFields, is_holding, settles
+from .writes import LoneChanges
 
-cdef object _computed_rows = computed_rows, _stale = _STALE, _fence = fence
-cdef object _result = None
+cdef object _computed_rows = computed_rows, _stale = _STALE
+cdef type _result = None
+cdef object _attempt = None, _enter = None, _leave = None
 cdef tuple _refusals = ()
 
 
-def set_classes(result, tuple refusals not None):
-    global _result, _refusals
-    _result, _refusals = result, refusals
+def set_classes(type result not None, tuple refusals not None, attempt, enter, leave):
+    global _result, _refusals, _attempt, _enter, _leave
+    if not issubclass(result, ResultFields):
+        raise TypeError(f"{result} is not a class of results")
+    _result, _refusals, _attempt, _enter, _leave = result, refusals, attempt, enter, leave
 
 
 cdef class StatementRun:
@@ -36,29 +43,35 @@ cdef class StatementRun:
     cdef public frozenset used
     cdef public tuple fences
     cdef public bytes version_row
+    cdef list described
+
+    def __cinit__(self):
+        self.described = []
 
     cpdef bint is_for(self, catalog) except -1:
         return catalog is self.catalog or catalog.version == self.catalog.version
 
-    cdef bint may_run_in(self, session, rows, bint settles) except -1:
+    cdef bint may_run_in(self, SessionFields session, RowsFields rows) except -1:
         """Begins a statement in the open transaction. False: that has failed, or sees another catalog."""
-        if settles:
+        if settles(rows.core) and not session.is_enclosed and not self.renews(session, rows):
             session.renew(rows)
-        if session.is_failed:
-            return False
-        catalog = rows.catalog
-        return catalog is self.catalog or self.is_for(catalog)
+        return not session.is_failed and (rows.catalog is self.catalog or self.is_for(rows.catalog))
 
-    cdef int read_fences(self, rows, TransactionCore core, bint settles, bint writes) except -1:
-        fenced = rows.fenced
-        if self.used <= fenced:
-            return 0
-        if settles:
-            rows.fence_at(self.used, self.fences, writes=writes)
-        else:
-            _fence(core, self.fences)
-            fenced |= self.used
-        return 0
+    cdef bint renews(self, SessionFields session, RowsFields rows) except -1:
+        """SessionState.renew() while the store has the catalog of this statement. False: that has more to do."""
+        cdef TransactionCore core = rows.core
+        if is_holding(core) or rows.catalog is not self.catalog or (
+                session._stored_version != self.catalog.stored_version):
+            return False
+        core.renew()
+        rows.fenced.clear()
+        return is_current(core.engine, core.snapshot_ts, self.version_row)
+
+    cdef ResultFields result(self, names, types, rows, count):
+        cdef ResultFields result = <ResultFields> _result.__new__(_result)
+        result.names, result.types, result._rows, result._part = names, types, rows, ()
+        result.tag, result.row_count, result.described = self.tag, count, self.described
+        return result
 
 
 cdef class ReadRun(StatementRun):
@@ -66,27 +79,23 @@ cdef class ReadRun(StatementRun):
 
     cdef public object names, types, read
 
-    def run(self, session, parameters):
-        cdef TransactionCore core
-        cdef bint settles
-        rows = session.all_rows
+    def run(self, SessionFields session not None, parameters):
+        cdef RowsFields rows = session.all_rows
         try:
             if rows is None:
                 found = self.read(None, parameters, self.version_row)
             else:
-                transaction = rows.transaction
-                core, settles = transaction.core, transaction.settles
-                if not self.may_run_in(session, rows, settles):
+                if not self.may_run_in(session, rows):
                     return None
-                found = self.read(core, parameters, None)
-                self.read_fences(rows, core, settles, False)
-                if transaction.is_holding and not transaction.settle():
+                found = self.read(rows.core, parameters, None)
+                rows.fence_at(self.used, self.fences, False)
+                if is_holding(rows.core) and not rows.transaction.settle():
                     return None
         except _refusals:
             return None
         if found is None or found is _stale:
             return None
-        return _result(self.names, self.types, found, None, self.tag, len(found))
+        return self.result(self.names, self.types, found, len(found))
 
 
 cdef class QueryRun(StatementRun):
@@ -94,26 +103,20 @@ cdef class QueryRun(StatementRun):
 
     cdef public object names, types, prepared
 
-    def run(self, session, parameters):
-        cdef TransactionCore core = None
-        cdef bint settles = False
-        cdef object transaction = None
+    def run(self, SessionFields session not None, parameters):
+        cdef RowsFields rows = session.all_rows
         values = self.fits(parameters)
         if values is None or session.statement_timeout_s is not None or session.is_failed:
             return None
-        rows = session.all_rows
-        if rows is not None:
-            transaction = rows.transaction
-            core, settles = transaction.core, transaction.settles
-            if not self.may_run_in(session, rows, settles):
-                return None
+        if rows is not None and not self.may_run_in(session, rows):
+            return None
         try:
             if rows is None:
                 found = self.prepared.rows(None, values, None, self.version_row)
             else:
-                found = self.prepared.rows(core, values, rows)
-                self.read_fences(rows, core, settles, False)
-                if transaction.is_holding and not transaction.settle():
+                found = self.prepared.rows(rows.core, values, rows)
+                rows.fence_at(self.used, self.fences, False)
+                if is_holding(rows.core) and not rows.transaction.settle():
                     return None
         except _refusals:
             return None
@@ -121,37 +124,38 @@ cdef class QueryRun(StatementRun):
             return None
         if found is None or found is _stale:
             return None
-        return _result(self.names, self.types, found, None, self.tag, len(found))
+        return self.result(self.names, self.types, found, len(found))
 
 
 cdef class ChangeRun(StatementRun):
-    """Runs `apply`; with `needs_attempt`, through the method `_attempted` of its subclass."""
+    """Runs `apply`; with `needs_attempt`, inside an Attempt."""
 
     cdef public object table, apply, apply_many, names, types
     cdef public bint takes_numbers, needs_attempt
+    cdef object counts               # TableFigures' changed rows, by table
 
-    def run(self, session, parameters):
+    def run(self, SessionFields session not None, parameters):
         changed = self.applied(session, self.apply, parameters)
-        engine = session.engine
         if self.takes_numbers:
-            session.sequence_values.update(engine.tables.sequences.noted())
+            session.sequence_values.update(session.engine.tables.sequences.noted())
         if changed is None:
             return None
         count = changed if self.names is None else len(changed)
-        engine.figures.changed[self.table] += count
+        if self.counts is None:
+            self.counts = session.engine.figures.changed
+        self.counts[self.table] += count
         if self.names is None:
-            return _result((), (), None, None, self.tag, count)
-        return _result(self.names, self.types, changed, None, self.tag, count)
+            return self.result((), (), None, count)
+        return self.result(self.names, self.types, changed, count)
 
-    def _run(self, session, apply, parameters):
+    def _run(self, SessionFields session not None, apply, parameters):
         return self.applied(session, apply, parameters)
 
-    cdef object applied(self, session, apply, parameters):
+    cdef object applied(self, SessionFields session, apply, parameters):
         if not session.may_write:
             return None
-        rows = session.all_rows
-        if rows is not None:
-            return self.applied_within(session, rows, apply, parameters)
+        if session.all_rows is not None:
+            return self.applied_within(session, session.all_rows, apply, parameters)
         if session.has_work_at_commit or session.settings.get("default_transaction_read_only") == "on":
             return None
         holder, commits = session.advisory_holder, session.commits
@@ -167,26 +171,25 @@ cdef class ChangeRun(StatementRun):
         return changes.run(session.default_isolation == "serializable", self.version_row, self.fences, apply,
                            parameters, _refusals, commits)
 
-    cdef object applied_within(self, session, rows, apply, parameters):
+    cdef object applied_within(self, SessionFields session, RowsFields rows, apply, parameters):
         """Applies the change in the open transaction."""
-        cdef object transaction = rows.transaction, changed = None
-        cdef TransactionCore core = transaction.core
-        cdef bint settles = transaction.settles
+        cdef object changed = None
+        cdef TransactionCore core = rows.core
         cdef uint64_t mark
-        if core.state != TRANSACTION_OPEN or not self.may_run_in(session, rows, settles) or session.is_read_only:
+        if core.state != TRANSACTION_OPEN or not self.may_run_in(session, rows) or session.is_read_only:
             return None
         core.require_open()
         mark = write_set_mark(core.writes)
         try:
-            self.read_fences(rows, core, settles, True)
+            rows.fence_at(self.used, self.fences, True)
             if self.needs_attempt:
                 changed = self._attempted(session, apply, core, parameters, rows)
             else:
                 changed = apply(core, parameters, rows)
             if changed is not None and core.claims != NULL and core.settle():
                 changed = None
-                if transaction.is_holding:
-                    transaction.settle()     # drops the record of its reads, since the statement runs again
+                if is_holding(core):
+                    rows.transaction.settle()                # drops the record of its reads, since it runs again
         except _refusals:
             changed = None
         except BaseException:                # settle() may have to ask other nodes
@@ -196,6 +199,18 @@ cdef class ChangeRun(StatementRun):
             if changed is None and core.state == TRANSACTION_OPEN:
                 core.rollback_to(mark)
         return changed
+
+    def _attempted(self, SessionFields session not None, apply, core, parameters, rows=None):
+        if session.configuration is not None and session.configuration.chance is not None:
+            return None                                      # after setseed() a second run would draw other numbers
+        attempt = _attempt(session, self.catalog, core, rows)
+        token = _enter(attempt)
+        try:
+            return apply(core, parameters, rows, attempt)
+        except AttributeError:                               # it has asked for more than an attempt has
+            return None
+        finally:
+            _leave(token)
 
 
 cdef class GuardedRun(StatementRun):
@@ -220,6 +235,19 @@ cdef class GuardedRun(StatementRun):
         except _refusals:
             return None
         return self.inner.run(session, given if len(given) == self.width else given[:self.width])
+
+
+@cython.final
+cdef class KeyRead:
+    """A read by key, whose values `key_of` takes from the parameters."""
+
+    cdef object get, key_of
+
+    def __init__(self, get, key_of):
+        self.get, self.key_of = get, key_of
+
+    def read(self, core, parameters, version):
+        return self.get(core, self.key_of(parameters), version)
 
 
 @cython.final
@@ -285,8 +313,8 @@ cdef class ValuesChange:
 
 
 @cython.final
-cdef class QueryChange:
-    """Writes the rows of a query."""
+cdef class KeyChange:
+    """Writes the row of a KeyQuery."""
 
     cdef object write, fits, read, shaped
 
@@ -298,6 +326,33 @@ cdef class QueryChange:
             return None
         if self.shaped is not None:
             source = list(self.shaped(source, tuple(values)))
+        return self.write(core, rows, source, values, False, attempt)
+
+
+@cython.final
+cdef class ScanChange:
+    """Writes the rows of a prepared query, if they are few. `is_streamed`: without a list of them, if possible."""
+
+    cdef object write, fits, query, shaped, most_cost
+    cdef bint is_streamed
+
+    def __init__(self, write, fits, query, most_cost, shaped, bint is_streamed):
+        self.write, self.fits, self.query, self.most_cost = write, fits, query, most_cost
+        self.shaped, self.is_streamed = shaped, is_streamed
+
+    def apply(self, core, parameters, rows=None, attempt=None):
+        if (values := self.fits(parameters)) is None:
+            return None
+        if self.is_streamed:
+            return self.query.few_rows(core, values, self.most_cost,
+                                       partial(self._consume, core, rows, values, attempt))
+        if (source := self.query.few_rows(core, values, self.most_cost)) is None:
+            return None
+        if self.shaped is not None:
+            source = list(self.shaped(source, tuple(values)))
+        return self.write(core, rows, source, values, False, attempt)
+
+    def _consume(self, core, rows, values, attempt, source):
         return self.write(core, rows, source, values, False, attempt)
 
 
@@ -325,11 +380,12 @@ cdef class KeyQuery:
 cdef class KnownTexts:
     """Finds the fast statement of a text, and runs it."""
 
-    cdef public object session, configuration, notices, _plans, _scope, _fast
+    cdef public SessionFields session
+    cdef public object configuration, notices, _plans, _scope, _fast
 
     def execute(self, text, parameters=()):
         """Runs the statements of a text; gives the result of the last."""
-        cdef object session = self.session
+        cdef SessionFields session = <SessionFields?> self.session
         if self.notices:
             self.notices.clear()
         if session.scope is not self._scope:

@@ -12,6 +12,7 @@ import datetime
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, cast
 
+from phantomdb.core._ext.rows.session_fields import AttemptFields
 from phantomdb.core._ext.rows.writes import fence
 from phantomdb.core.query import plan
 from phantomdb.core.query.functions.registry import Volatility, volatility_of
@@ -28,7 +29,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.session_state import SessionState
     from phantomdb.core.roles import AnyRole
     from phantomdb.core.tables.index_layout import Row
-    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
 
 MAX_DEPTH = 8                            # of triggers; the session counts deeper ones against its own limit
@@ -49,25 +49,13 @@ def needs_session(part: plan.Part, *, tries_functions: bool = False) -> bool:
         and volatility_of(call.name, call.arguments) is Volatility.VOLATILE for call in walk(part)))
 
 
-class Attempt:
+class Attempt(AttemptFields):
     """One run of a fast change. `open_rows`: those of the explicit transaction, if there is one."""
 
-    __slots__ = ("_now", "caller", "catalog", "core", "open_rows", "scope", "trigger_depth")
+    __slots__ = ()
     cancellation = statement_started = None
 
-    def __init__(self, caller: SessionState, catalog: Catalog, core: TransactionCore, open_rows: RowTransaction | None
-                 ) -> None:
-        self.caller, self.catalog, self.core, self.open_rows = caller, catalog, core, open_rows
-        self.scope, self.trigger_depth = caller.scope, caller.trigger_depth
-        self._now: datetime.datetime | None = None
-
     # ---------------------------------------------------------------- as a context
-
-    @property
-    def now(self) -> datetime.datetime:
-        if self._now is None:
-            self._now = self.caller.engine.tables.clock() if self.open_rows is None else self.open_rows.now
-        return self._now
 
     @property
     def search_path(self) -> tuple[str, ...]:
@@ -124,8 +112,8 @@ class Attempt:
         """Makes the commit fail if the definition of one of the relations has changed by then."""
         if self.open_rows is None:
             fence(self.core, fences)
-        elif not relations <= self.open_rows.fenced:
-            self.open_rows.fence_at(relations, fences, writes=True)
+        else:
+            self.open_rows.fence_at(relations, fences, True)
 
 
 class QueryAttempt(Attempt):

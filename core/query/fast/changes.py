@@ -8,11 +8,11 @@ A FastChange finds its rows by the row executor, and only if these are few, sinc
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.row_changes import RowChange
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, FunctionValue, ParameterTypes, RowExpression
-from phantomdb.core._ext.rows.statement_runs import KeyQuery, QueryChange, ValuesChange
+from phantomdb.core._ext.rows.statement_runs import KeyChange, KeyQuery, ScanChange, ValuesChange
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.query import plan
 from phantomdb.core.query.changes.programs import ChangeProgram, over_row
@@ -58,7 +58,7 @@ def prepare(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog)
             program.row_checks is not None and program.row_checks.has_queries) or any(map(needs_session, parts)):
         return SessionChange(catalog, program, fits, read, None)
     fast = _of_values(program, change, fits, catalog) if query is None else _of_query(
-        program, change, fits, read or _read_few(query), catalog)
+        program, change, fits, read, query, catalog)
     fast.add_relations(program.reach.fences)
     fast.fits = fits
     fast.takes_numbers = change.takes_numbers or program.reach.has_triggers
@@ -172,17 +172,13 @@ def _moment(cell: plan.Expression) -> RowExpression | None:
 
 # -------------------------------------------------------------------- queries
 
-def _of_query(program: ChangeProgram, change: RowChange, fits: ParameterTypes, read: Read, catalog: Catalog
-              ) -> FastChange:
+def _of_query(program: ChangeProgram, change: RowChange, fits: ParameterTypes, read: Read | None, query: PreparedQuery,
+              catalog: Catalog) -> FastChange:
     shaped = None if program.key is None and program.late is None else program.shaped
-    return FastChange(catalog, program.tag, True, program.table, QueryChange(change.attempt, fits, read, shaped).apply)
-
-
-def _read_few(query: PreparedQuery) -> Read:
-    def read(core: TransactionCore, parameters: Parameters) -> Any:
-        row_plan = query.row_plan(core)
-        return None if row_plan is None or row_plan.cost > MOST_COST else query.rows(core, parameters)
-    return read
+    # A delete takes a list, whose index entries it sorts.
+    rows = KeyChange(change.attempt, fits, read, shaped) if read is not None else ScanChange(
+        change.attempt, fits, query, MOST_COST, shaped, shaped is None and program.tag == "UPDATE")
+    return FastChange(catalog, program.tag, True, program.table, rows.apply)
 
 
 def _read_by_key(query: plan.Query, preparer: Preparer) -> Read:

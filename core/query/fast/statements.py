@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.rows.statement_runs import ChangeRun, ReadRun, StatementRun, set_classes
+from phantomdb.core._ext.rows.statement_runs import ChangeRun, KeyRead, ReadRun, StatementRun, set_classes
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
@@ -41,7 +41,7 @@ Parameters = Sequence[Any]
 
 # Errors of values and the store, which the general path will raise again in their final form.
 FALLBACK_ERRORS = (PhantomError, TypeError, ValueError, ArithmeticError, LookupError, FieldMismatch, NeedsSession)
-set_classes(Result, FALLBACK_ERRORS)
+set_classes(Result, FALLBACK_ERRORS, Attempt, context.enter, context.leave)
 
 
 class FastStatement(StatementRun):
@@ -129,8 +129,7 @@ def read_by_key(read: Callable[..., Any], key: Sequence[Operand]) -> Callable[..
     """A function like `read`, which takes a key, that takes the parameters instead."""
     if is_straight(key):
         return read
-    values = values_of(key)
-    return lambda core, parameters, version: read(core, values(parameters), version)
+    return KeyRead(read, values_of(key)).read
 
 
 # -------------------------------------------------------------------- changes
@@ -184,16 +183,3 @@ class FastChange(ChangeRun, FastStatement):
                 return None
             total += count if self.names is None else len(count)
         return total
-
-    def _attempted(self, session: SessionState, apply: Change, core: TransactionCore, parameters: Any,
-                   rows: RowTransaction | None = None) -> Any:
-        if session.configuration is not None and session.configuration.chance is not None:
-            return None                                      # after setseed() a second run would draw other numbers
-        attempt = Attempt(session, self.catalog, core, rows)
-        token = context.enter(attempt)                       # type: ignore[arg-type]
-        try:
-            return apply(core, parameters, rows, attempt)
-        except AttributeError:                               # it has asked for more than an attempt has
-            return None
-        finally:
-            context.leave(token)

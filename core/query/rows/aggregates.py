@@ -20,7 +20,7 @@ from phantomdb.core.query.errors import QueryError
 from phantomdb.core.query.functions.registry import resolve
 from phantomdb.core.query.planning.optimizer import push_into
 from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST, Assembly, Detail, NotForRows, PhysicalNode, Preparer
-from phantomdb.core.query.values.ordering import is_plain, sort_key
+from phantomdb.core.query.values.ordering import compared_by, is_plain, sort_key
 from phantomdb.core.values import BOOL, Kind, Type
 
 GROUPED_FRACTION = 0.3                   # the assumed number of groups, as a fraction of the rows
@@ -73,7 +73,7 @@ def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:
     if call.is_distinct:
         if any(not isinstance(argument, plan.Literal) for argument in call.arguments[1:]) or call.name in _WITH_NULLS:
             raise NotForRows
-        distinct = sort_key(call.arguments[0].type)
+        distinct = compared_by(call.arguments[0].type) or True
     if call.name == "count":
         return call, COUNT if call.arguments else COUNT_ROWS, distinct, None
     types = [argument.type for argument in call.arguments]

@@ -17,6 +17,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import replace
+from phantomdb.core._ext.rows.row_expressions import Strict
 from phantomdb.core.pattern import pattern
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import (
@@ -108,9 +109,7 @@ def keeps_values(function: Callable[[Any], Any]) -> bool:
 
 
 def _optional(convert: Caster) -> Caster:
-    if convert is _same:
-        return convert
-    return lambda value: None if value is None else convert(value)
+    return convert if convert is _same else Strict(convert)
 
 
 # -------------------------------------------------------------------- text

@@ -1,0 +1,26 @@
+"""The base of Result (core/query/result.py): what each statement needs to make one, and to hand out its rows."""
+from collections.abc import Iterator, Sequence
+from typing import Any, TypeAlias
+
+from phantomdb.core.query.result import ArrowSource
+from phantomdb.core.values import Type
+
+_Row: TypeAlias = tuple[Any, ...]
+
+class ResultFields:
+    """Its subclass has `_all()`."""
+
+    names: tuple[str, ...]
+    types: tuple[Type, ...]
+    tag: str
+    row_count: int
+    _rows: list[_Row] | None
+    _source: ArrowSource | None
+    _at: int                             # rows fetched
+    _parts: Iterator[list[_Row]] | None  # batches of a source, converted on demand
+    _part: Sequence[_Row]                # the latest of them
+    _part_at: int                        # its rows that were fetched
+    def __init__(self, names: tuple[str, ...] = (), types: tuple[Type, ...] = (), _rows: list[_Row] | None = None,
+                 _source: ArrowSource | None = None, tag: str = "", row_count: int = -1) -> None: ...
+    def fetchall(self) -> list[_Row]:
+        """The rows not yet fetched."""

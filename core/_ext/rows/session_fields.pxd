@@ -1,0 +1,35 @@
+# The fields of a session and of its transaction's rows that each statement reads.
+from ..storage.transaction cimport TransactionCore, TransactionKeySpace
+
+cdef class RowsFields:
+    cdef readonly object transaction
+    cdef TransactionCore core        # of `transaction`
+    cdef public object catalog, constraint_modes, make_routines, _pending
+    cdef readonly object layouts, sequences
+    cdef public set fenced
+    cdef object clock
+    # None until they are asked for
+    cdef object started, own_routines
+    cdef TransactionKeySpace own_space, own_catalog_space
+    cdef object time(self)
+    cpdef int fence_at(self, frozenset relations, tuple keys, bint writes) except -1
+
+cdef class SessionFields:
+    cdef public RowsFields all_rows
+    cdef public object engine, scope, configuration, only_executor, statement_timeout_s, commits, lone_changes
+    cdef public object _stored_version
+    cdef public bint may_write, is_read_only, is_failed, is_enclosed
+
+cdef class AttemptFields:
+    cdef readonly SessionFields caller
+    cdef readonly RowsFields open_rows
+    cdef readonly object catalog, core, scope
+    cdef public Py_ssize_t trigger_depth
+    cdef object started
+
+# Whether each statement has a snapshot of its own and ends with settle(), and whether it also locks what it has read.
+cdef inline bint settles(TransactionCore core) noexcept:
+    return core.claims != NULL
+
+cdef inline bint is_holding(TransactionCore core) noexcept:
+    return core.claims != NULL and core.claims.locks_reads

@@ -1,0 +1,77 @@
+"""The state that each statement reads, as fields that statement_runs.pyx reaches without a lookup."""
+import datetime
+from collections.abc import Callable
+from typing import Any
+
+from phantomdb.core._ext.rows.writes import LoneChanges
+from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.sequences import SequenceStore
+from phantomdb.core.query.context import Configuration
+from phantomdb.core.query.engine import QueryEngine
+from phantomdb.core.query.session_state import Commits, ExecutorName, SessionState
+from phantomdb.core.roles import AnyRole
+from phantomdb.core.storage.transactions import KeyTransaction
+from phantomdb.core.tables.layout_cache import LayoutCache
+from phantomdb.core.tables.row_triggers import Routines
+from phantomdb.core.tables.rows import ConstraintModes, PendingChecks, RowTransaction
+
+class RowsFields:
+    """The base of RowTransaction."""
+
+    transaction: KeyTransaction
+    catalog: Catalog
+    layouts: LayoutCache
+    sequences: SequenceStore
+    fenced: set[int]                     # the relations whose fences were read
+    constraint_modes: ConstraintModes | None                 # None: as they are declared
+    make_routines: Callable[[Any], Routines] | None          # of the session that writes
+    _pending: PendingChecks | None
+    def __init__(self, transaction: KeyTransaction, catalog: Catalog, layouts: LayoutCache, sequences: SequenceStore,
+                 clock: Callable[[], datetime.datetime]) -> None: ...
+    @property
+    def space(self) -> TransactionKeySpace: ...
+    @property
+    def catalog_space(self) -> TransactionKeySpace: ...
+    @property
+    def routines(self) -> Routines | None:
+        """None: triggers run no blocks."""
+    @property
+    def now(self) -> datetime.datetime:
+        """The time that decides which rows have expired; it is the same for the whole transaction."""
+    def fence_at(self, relations: frozenset[int], keys: tuple[bytes, ...], writes: bool) -> int:
+        """RowTransaction.fence_all() for a caller that has the internal keys of the fences."""
+    def skips_last_statement(self) -> bool:
+        """Whether the commit may follow at once: no check is deferred, and no write is left to settle. If so, what a
+        last query has read at "read committed" is forgotten."""
+
+class SessionFields:
+    """The base of SessionState."""
+
+    engine: QueryEngine
+    all_rows: RowTransaction | None
+    scope: tuple[tuple[str, ...], str, AnyRole, bool]
+    configuration: Configuration | None
+    only_executor: ExecutorName | None
+    statement_timeout_s: float | None
+    commits: Commits | None
+    lone_changes: LoneChanges | None
+    may_write: bool
+    is_read_only: bool
+    is_failed: bool
+    is_enclosed: bool
+    _stored_version: int
+
+class AttemptFields:
+    """The base of Attempt."""
+
+    caller: SessionState
+    open_rows: RowTransaction | None
+    catalog: Catalog
+    core: TransactionCore
+    scope: tuple[tuple[str, ...], str, AnyRole, bool]
+    trigger_depth: int
+    def __init__(self, caller: SessionState, catalog: Catalog, core: TransactionCore, open_rows: RowTransaction | None
+                 ) -> None: ...
+    @property
+    def now(self) -> datetime.datetime: ...

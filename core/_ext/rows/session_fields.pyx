@@ -1,0 +1,109 @@
+"""The state that each statement reads, as fields that statement_runs.pyx reaches without a lookup.
+
+    SessionFields    base of SessionState (core/query/session_state.py)
+    RowsFields       base of RowTransaction (core/tables/rows.py)
+    AttemptFields    base of Attempt (core/query/fast/attempts.py)
+"""
+cimport cython
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from libc.stddef cimport size_t
+
+from ..storage.hashing cimport key_hash
+from ..storage.read_set cimport read_set_begin_range
+from ..storage.status cimport raise_status
+from ..storage.transaction cimport TRANSACTION_OPEN, TransactionCore, TransactionKeySpace
+from ..storage.write_set cimport write_set_mark
+from .row_reader cimport ROWS_PREFIX, remember
+
+cdef enum:
+    CATALOG_PREFIX = 0x63            # core/catalog/keys.py has the same
+
+
+@cython.auto_pickle(False)
+cdef class RowsFields:
+    """What a short transaction does not use is made only when it is asked for."""
+
+    def __init__(self, transaction, catalog, layouts, sequences, clock):
+        self.transaction, self.core, self.catalog = transaction, <TransactionCore?> transaction.core, catalog
+        self.layouts, self.sequences, self.clock, self.fenced = layouts, sequences, clock, set()
+
+    @property
+    def space(self):
+        if self.own_space is None:
+            self.own_space = TransactionKeySpace(self.core, ROWS_PREFIX)
+        return self.own_space
+
+    @property
+    def catalog_space(self):
+        if self.own_catalog_space is None:
+            self.own_catalog_space = TransactionKeySpace(self.core, CATALOG_PREFIX)
+        return self.own_catalog_space
+
+    @property
+    def routines(self):
+        if self.own_routines is None and self.make_routines is not None:
+            self.own_routines = self.make_routines(self)
+        return self.own_routines
+
+    @property
+    def now(self):
+        return self.time()
+
+    cdef object time(self):
+        if self.started is None:
+            self.started = self.clock()
+        return self.started
+
+    cpdef int fence_at(self, frozenset relations, tuple keys, bint writes) except -1:
+        cdef TransactionCore core = self.core
+        cdef size_t size, index
+        cdef const char *data
+        cdef bytes key
+        cdef int status
+        if core is None:
+            raise TypeError("these rows have no transaction of their own")
+        cdef bint is_read_committed = settles(core) and not is_holding(core)
+        if (is_read_committed and not writes) or relations <= self.fenced:
+            return 0
+        core.require_open()
+        for key in keys:
+            data, size = PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key)
+            if is_read_committed:                            # the range of this key alone: bytes end with a zero
+                core.has_read = True
+                if (status := read_set_begin_range(core.reads, data, size, data, size + 1, &index)) < 0:
+                    raise_status(status)
+            else:
+                remember(core, data, size, key_hash(data, size))
+        self.fenced |= relations
+        return 0
+
+    def skips_last_statement(self):
+        cdef TransactionCore core = self.core
+        if core is None or self._pending is not None or core.state != TRANSACTION_OPEN:
+            return False
+        if not settles(core):
+            return True
+        if is_holding(core) or write_set_mark(core.writes) != core.settled:
+            return False
+        core.forget_reads()
+        return True
+
+
+@cython.auto_pickle(False)
+cdef class SessionFields:
+    """SessionState says what they mean."""
+
+
+@cython.auto_pickle(False)
+cdef class AttemptFields:
+    """Attempt says what they mean."""
+
+    def __init__(self, SessionFields caller not None, catalog, core, RowsFields open_rows):
+        self.caller, self.catalog, self.core, self.open_rows = caller, catalog, core, open_rows
+        self.scope, self.trigger_depth = caller.scope, caller.trigger_depth
+
+    @property
+    def now(self):
+        if self.started is None:
+            self.started = self.caller.engine.tables.clock() if self.open_rows is None else self.open_rows.time()
+        return self.started
