@@ -25,6 +25,7 @@ from phantomdb.core.transactions import Transaction
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
 
+    from phantomdb.core.document_types import Collection
     from phantomdb.core.frontend_types import GraphqlResponse
     from phantomdb.core.notifications.hub import Listener
     from phantomdb.core.query.engine import QueryEngine
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.session import Session
     from phantomdb.core.query.session_methods import ProgramSession
+    from phantomdb.core.storage.feed import Batch
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.tables.live import ChangeStream
 
@@ -156,21 +158,23 @@ class Database(Resource):
         result: GraphqlResponse = self.frontend("graphql").execute(text, variables, operation_name)
         return result
 
-    def collection(self, name: str) -> Any:
+    def collection(self, name: str) -> Collection:
         """The collection or SQL table `name`, with the methods of PyMongo's collections. All threads may share it: each
         call runs in the calling thread's session."""
-        return self.documents.collection(name)
+        collection: Collection = self.documents.collection(name)
+        return collection
 
-    def __getitem__(self, name: str) -> Any:
+    def __getitem__(self, name: str) -> Collection:
         """`db["person"]`, as in PyMongo."""
         return self.collection(name)
 
     __iter__ = None                                              # else Python would iterate by __getitem__
 
-    def create_collection(self, name: str, **options: Any) -> Any:
+    def create_collection(self, name: str, **options: Any) -> Collection:
         """Creates a collection with options, such as `validator={"$jsonSchema": ...}`. A collection without options
         need not be created: its first document does that."""
-        return self.documents.create_collection(name, **options)
+        collection: Collection = self.documents.create_collection(name, **options)
+        return collection
 
     def list_collection_names(self) -> list[str]:
         """The names of all collections and tables."""
@@ -276,7 +280,7 @@ class Database(Resource):
         their number. All become visible at once."""
         return self.store.ingest(KV_PREFIX, pairs)
 
-    def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> Iterator[Any]:
+    def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> Iterator[Batch]:
         """Yields committed batches in commit order: those after `from_ts` (default: now), then new ones as they are
         committed. Ends after `timeout_s` without a commit; None waits forever."""
         from phantomdb.core.storage.feed import watch
@@ -327,8 +331,9 @@ class Database(Resource):
                  traceback: TracebackType | None) -> None:
         self.close()
 
-    def __getattr__(self, name: str) -> NoReturn:
-        missing(self, name, DATABASE, f"collection({name!r}), if it is one")
+    if not TYPE_CHECKING:                                    # else a type checker would accept any name
+        def __getattr__(self, name: str) -> NoReturn:
+            missing(self, name, DATABASE, f"collection({name!r}), if it is one")
 
     def __repr__(self) -> str:
         return f"<phantomdb.Database {self.path!r}{' closed' if self.store.is_closed else ''}>"

@@ -14,6 +14,7 @@ from phantomdb.core.instead import hide
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
 
 if TYPE_CHECKING:
+    from phantomdb.core.document_types import Collection
     from phantomdb.core.frontend_types import GraphqlResponse
     from phantomdb.core.instance import Instance, Use
     from phantomdb.core.query.result import Result
@@ -95,9 +96,10 @@ class Transaction(KeyTransaction):
         result: GraphqlResponse = self.frontend("graphql").execute(text, variables, operation_name)
         return result
 
-    def collection(self, name: str) -> Any:
+    def collection(self, name: str) -> Collection:
         """Like Database.collection(), in this transaction."""
-        return self.frontend("document").collection(name)
+        collection: Collection = self.frontend("document").collection(name)
+        return collection
 
     def frontend(self, name: str) -> Any:
         """The frontend `name` in this transaction. All frontends see the same rows."""

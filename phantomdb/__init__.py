@@ -11,14 +11,14 @@ TYPE_CHECKING = False                # replaces typing's, whose import takes lon
 
 if TYPE_CHECKING:
     import os
-    from typing import Any
+    from typing import Unpack
 
-    from phantomdb import aio, dbapi
+    from phantomdb import aio, dbapi, errors
     from phantomdb.client.database import RemoteDatabase
     from phantomdb.client.mongo import AsyncMongoClient, MongoClient
-    from phantomdb.core import errors
     from phantomdb.core.database import Database
     from phantomdb.core.errors import PhantomError, RetryableConflict
+    from phantomdb.core.option_types import OptionArguments
     from phantomdb.core.options import Options
     from phantomdb.core.transactions import Transaction
     from phantomdb.core.version import __version__ as __version__
@@ -28,12 +28,12 @@ __all__ = ["AsyncMongoClient", "Database", "MongoClient", "Options", "PhantomErr
 
 _MODULES = {"AsyncMongoClient": "client.mongo", "Database": "core.database", "MongoClient": "client.mongo",
             "Options": "core.options", "PhantomError": "core.errors", "RetryableConflict": "core.errors",
-            "Transaction": "core.transactions", "aio": "aio", "dbapi": "dbapi", "errors": "core.errors",
+            "Transaction": "core.transactions", "aio": "aio", "dbapi": "dbapi", "errors": "errors",
             "__version__": "core.version",
             **{name: name for name in ("client", "core", "frontends", "server", "testing")}}
 
 
-def open(path: str | os.PathLike[str], **options: Any) -> Database:
+def open(path: str | os.PathLike[str], **options: Unpack[OptionArguments]) -> Database:
     """Opens the database in the folder `path`, creating it if there is none. ":memory:" is a new database without
     files, which is gone when it is closed.
 
@@ -51,7 +51,7 @@ def connect(target: str | os.PathLike[str], *, key: str = "") -> RemoteDatabase:
     """A database that any number of programs use at a time, with the API of open().
 
     `target` is a folder (the first program starts a small server for it, which lets go of it when the last has left)
-    or the address of a server: phantomdb://[KEY@]host[:port][/name]. Raises DatabaseLocked when a program has opened
+    or the address of a server: `phantomdb://[KEY@]host[:port][/name]`. Raises DatabaseLocked when a program has opened
     the folder exclusively, ConnectionLost when no server answers.
     """
     from phantomdb.client.database import connect as connected

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any
 
 import phantomdb
+from phantomdb.core.options import Durability
 
 ENTRIES = 200_000
 OPERATIONS = 10_000
@@ -42,7 +43,7 @@ def pairs(numbers: list[int]) -> list[tuple[bytes, bytes]]:
 class Opened:
     """A database in a fresh folder, filled with the even numbers below 2 * ENTRIES, compacted on request."""
 
-    durability = "none"
+    durability: Durability = "none"
     filled = True
     compacted = True
     timeout = 300

@@ -81,7 +81,7 @@ class BoundQuery(NamedTuple):
     write: Callable[[LiveUpdate], Any] | None = None
 
 
-class LiveQuery(Subscription[Any]):
+class LiveQuery(Subscription[LiveUpdate]):
     """One subscriber. `bind` returns the query. It is called again when the catalog has changed, or when a plan.Field
     had another type, which `mismatches` counts. Nothing else may use the session. Without `has_steps`, every update is
     a whole result."""

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Self
 from phantomdb.core.query.session import Session
 
 if TYPE_CHECKING:
+    from phantomdb.core.document_types import Collection
     from phantomdb.core.frontend_types import GraphqlResponse
     from phantomdb.core.query.live import LiveQuery
     from phantomdb.core.query.result import Result
@@ -36,8 +37,9 @@ class ProgramSession(Session):
     def documents(self) -> Any:
         return self.frontend("document")
 
-    def collection(self, name: str) -> Any:
-        return self.documents.collection(name)
+    def collection(self, name: str) -> Collection:
+        collection: Collection = self.documents.collection(name)
+        return collection
 
     __getitem__ = collection
 

@@ -71,6 +71,10 @@ class InvalidIdField(WriteFailure):
     number, code_name, phantom_code = 53, "InvalidIdField", "document_invalid_id"
 
 
+class NotSingleValueField(WriteFailure):
+    number, code_name, phantom_code = 54, "NotSingleValueField", "document_not_single_value"
+
+
 class EmptyFieldName(WriteFailure):
     number, code_name, phantom_code = 56, "EmptyFieldName", "document_empty_name"
 

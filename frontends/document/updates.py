@@ -22,7 +22,7 @@ from phantomdb.frontends.document.errors import (
     FailedToParse,
     ImmutableField,
     InvalidOptions,
-    WriteFailure,
+    NotSingleValueField,
     of_some_depth,
 )
 from phantomdb.frontends.document.filters import Filter, compile_filter
@@ -32,10 +32,6 @@ from phantomdb.frontends.document.values import MISSING, Document, stored
 
 Specification = Mapping[str, Any] | Sequence[Mapping[str, Any]]
 _PIPELINE_STAGES = ("$set", "$addFields", "$unset", "$project", "$replaceRoot", "$replaceWith")
-
-
-class NotSingleValueField(WriteFailure):
-    number, code_name, phantom_code = 54, "NotSingleValueField", "document_not_single_value"
 
 
 class Update:

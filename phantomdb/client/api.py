@@ -1,7 +1,7 @@
 """The methods that the blocking and the awaited API have in common. Their Source decides whether they wait."""
 from __future__ import annotations
 
-from typing import NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 from phantomdb.client import loading, statements, upkeep
 from phantomdb.client.pool import Pool
@@ -29,10 +29,11 @@ class QueryMethods(Api, Resource):
 
     sql, graphql = method(statements.sql), method(statements.graphql)
 
-    def __getattr__(self, name: str) -> NoReturn:
-        if name in INSTEAD:
-            raise EmbeddedOnly(f"{name} is for the process that has the database open; here, {INSTEAD[name]}")
-        missing(self, name, DATABASE, f"collection({name!r}), if it is one")
+    if not TYPE_CHECKING:                # else a type checker would accept any name
+        def __getattr__(self, name: str) -> NoReturn:
+            if name in INSTEAD:
+                raise EmbeddedOnly(f"{name} is for the process that has the database open; here, {INSTEAD[name]}")
+            missing(self, name, DATABASE, f"collection({name!r}), if it is one")
 
 
 class TransactionMethods(QueryMethods):

@@ -9,7 +9,7 @@ import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 
 from phantomdb.client import api
 from phantomdb.client.api import INSTEAD
@@ -30,7 +30,8 @@ from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Target
 
 if TYPE_CHECKING:
-    from phantomdb.client.documents import RemoteCollection, RemoteDocuments
+    from phantomdb.client.documents import RemoteDocuments
+    from phantomdb.core.document_types import Collection
     from phantomdb.core.notifications.messages import Notification
     from phantomdb.core.query.live import LiveUpdate
     from phantomdb.core.storage.feed import Batch
@@ -49,9 +50,9 @@ def connect(target: str | os.PathLike[str], *, key: str = "") -> RemoteDatabase:
 
 
 class _Collections(api.QueryMethods):
-    def collection(self, name: str) -> RemoteCollection:
+    def collection(self, name: str) -> Collection:
         """The collection `name`, with the methods of PyMongo's collections."""
-        return self.documents.collection(name)
+        return cast("Collection", self.documents.collection(name))   # it passes the arguments on, whatever they are
 
     __getitem__ = collection
 
@@ -160,8 +161,8 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         """The notifications of these channels from now on, like Database.listen()."""
         return RemoteSubscription(self._pool, NotificationFeed(channels, timeout_s))
 
-    def create_collection(self, name: str, **options: Any) -> RemoteCollection:
-        collection: RemoteCollection = self.documents.create_collection(name, **options)
+    def create_collection(self, name: str, **options: Any) -> Collection:
+        collection: Collection = self.documents.create_collection(name, **options)
         return collection
 
     def list_collection_names(self) -> list[str]:

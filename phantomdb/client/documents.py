@@ -212,12 +212,26 @@ class Collection:
         """Like index_information() of phantomdb.open(): keys are pairs."""
         return self.database._source_of(named.pop("session", None)).run(_index_information, self.name, arguments, named)
 
-    for _name in ("find_one", "count_documents", "estimated_document_count", "distinct", "replace_one",
-                  "update_one", "update_many", "find_one_and_update", "find_one_and_replace", "find_one_and_delete",
-                  "delete_one", "delete_many", "create_index", "create_indexes", "drop_index",
-                  "drop_indexes", "list_indexes", "options", "rename", "drop"):
-        locals()[_name] = _method(_name)
-    del _name
+    find_one = _method("find_one")
+    count_documents = _method("count_documents")
+    estimated_document_count = _method("estimated_document_count")
+    distinct = _method("distinct")
+    replace_one = _method("replace_one")
+    update_one = _method("update_one")
+    update_many = _method("update_many")
+    find_one_and_update = _method("find_one_and_update")
+    find_one_and_replace = _method("find_one_and_replace")
+    find_one_and_delete = _method("find_one_and_delete")
+    delete_one = _method("delete_one")
+    delete_many = _method("delete_many")
+    create_index = _method("create_index")
+    create_indexes = _method("create_indexes")
+    drop_index = _method("drop_index")
+    drop_indexes = _method("drop_indexes")
+    list_indexes = _method("list_indexes")
+    options = _method("options")
+    rename = _method("rename")
+    drop = _method("drop")
 
 
 class RemoteCursor(Cursor):

@@ -578,7 +578,7 @@ def test_the_oldest_readable_timestamp_can_be_read(opened: Opener) -> None:
 
 
 def test_every_error_has_a_code_of_its_own() -> None:
-    classes = {value for value in vars(phantomdb.errors).values()
+    classes = {value for value in vars(phantomdb.core.errors).values()
                if isinstance(value, type) and issubclass(value, PhantomError)}
     assert len({cls.code for cls in classes}) == len(classes) > 10
     assert all(str(cls()) for cls in classes)

@@ -139,4 +139,4 @@ def test_what_to_do_where_the_database_is_open(tmp_path: Path) -> None:
 def test_modules_are_there_without_being_imported() -> None:
     program = "import phantomdb as p; print(p.aio.each.__name__, p.dbapi.apilevel, p.errors.__name__)"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
-    assert done.stdout.split() == ["each", "2.0", "phantomdb.core.errors"], done.stderr
+    assert done.stdout.split() == ["each", "2.0", "phantomdb.errors"], done.stderr

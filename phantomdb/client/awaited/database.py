@@ -103,10 +103,11 @@ class AsyncTransaction(api.TransactionMethods, _QueryMethods):
     def __init__(self, pool: Pool, tasks: Tasks, isolation: Isolation) -> None:
         self._pool, self._tasks, self.isolation = pool, tasks, isolation
 
-    def __getattr__(self, name: str) -> NoReturn:
-        if name in ("_source", "is_open"):
-            raise AttributeError("a transaction must be entered first: async with db.transaction() as txn")
-        super().__getattr__(name)
+    if not TYPE_CHECKING:                # else a type checker would accept any name
+        def __getattr__(self, name: str) -> NoReturn:
+            if name in ("_source", "is_open"):
+                raise AttributeError("a transaction must be entered first: async with db.transaction() as txn")
+            super().__getattr__(name)
 
     async def _begin(self, turn: int | None = None, holds: bool = False) -> Self:
         sessions = self._tasks.sessions()

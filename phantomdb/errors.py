@@ -1,0 +1,40 @@
+"""Every error that a program can meet: of the store, of statements, of documents and of connections.
+
+Each is a PhantomError with a stable `code`; docs/errors.md lists them. The classes are defined in the layers that raise
+them. Those that need PyMongo or the client are loaded when they are first asked for.
+"""
+from __future__ import annotations
+
+from importlib import import_module
+from typing import TYPE_CHECKING
+
+from phantomdb.core.errors import *
+from phantomdb.core.query.errors import *
+from phantomdb.protocol.errors import (
+    AnswerLost as AnswerLost, CallTooLarge as CallTooLarge, ConnectionLost as ConnectionLost, FileLost as FileLost,
+    NodeRemoved as NodeRemoved, NotSendable as NotSendable, NumberTaken as NumberTaken, Overloaded as Overloaded,
+    TransactionLost as TransactionLost, Unauthorized as Unauthorized,
+)
+
+_DOCUMENTS = "phantomdb.frontends.document.errors"
+_ELSEWHERE = {"EmbeddedOnly": "phantomdb.client.upkeep", "FileGuess": "phantomdb.core.query.transfer.importing",
+              "RequestError": "phantomdb.frontends.graphql.errors", "WrongServerKey": "phantomdb.protocol.curve"}
+
+if TYPE_CHECKING:
+    from phantomdb.client.upkeep import EmbeddedOnly as EmbeddedOnly
+    from phantomdb.core.query.transfer.importing import FileGuess as FileGuess
+    from phantomdb.frontends.document.errors import *
+    from phantomdb.frontends.graphql.errors import RequestError as RequestError
+    from phantomdb.protocol.curve import WrongServerKey as WrongServerKey
+else:                                    # a type checker that saw __getattr__ would accept any name
+    def _is_error(value):
+        return isinstance(value, type) and issubclass(value, Exception)
+
+    def __getattr__(name):
+        if name[:1].isupper() and _is_error(error := vars(import_module(_ELSEWHERE.get(name, _DOCUMENTS))).get(name)):
+            return error
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+
+    def __dir__():
+        known = globals() | vars(import_module(_DOCUMENTS))
+        return sorted({*_ELSEWHERE, *(name for name, value in known.items() if _is_error(value))})

@@ -1,0 +1,61 @@
+"""phantomdb.errors has every error that a program can meet."""
+from __future__ import annotations
+
+import ast
+import subprocess
+import sys
+from importlib import import_module
+from pathlib import Path
+
+import pytest
+
+import phantomdb
+from phantomdb import errors
+
+PACKAGE = Path(phantomdb.__file__).parent
+# Their errors reach a client as a status, a number or a SQLSTATE, or are printed; or nodes tell them to each other.
+NOT_RAISED_IN_PROGRAMS = ("cli/", "cluster/", "frontends/document/wire/", "frontends/postgres/", "server/")
+CAUGHT_INSIDE = {"NotPlain", "StorageFailed"}
+
+
+def defined_errors() -> list[type[errors.PhantomError]]:
+    """All classes of the package that derive from PhantomError, found by the names of their bases."""
+    paths = {path for folder in ("", "core", "frontends", "cluster") for path in (PACKAGE / folder).rglob("*.py")}
+    classes = [(path.relative_to(PACKAGE), node.name, {ast.unparse(base).split(".")[-1] for base in node.bases})
+               for path in paths if not path.relative_to(PACKAGE).as_posix().startswith(NOT_RAISED_IN_PROGRAMS)
+               for node in ast.parse(path.read_text("utf-8")).body if isinstance(node, ast.ClassDef)]
+    names = {"PhantomError"}
+    while more := {name for _, name, bases in classes if bases & names} - names:
+        names |= more
+    candidates = [getattr(import_module(".".join(("phantomdb", *path.with_suffix("").parts))), name)
+                  for path, name, _ in classes if name in names - CAUGHT_INSIDE]
+    return [candidate for candidate in candidates if issubclass(candidate, errors.PhantomError)]
+
+
+def test_each_error_is_caught_by_its_name() -> None:
+    defined = defined_errors()
+    missing = [error for error in defined
+               if error.__name__ not in dir(errors) or not issubclass(error, getattr(errors, error.__name__))]
+    assert len(defined) > 150 and not missing, missing
+
+
+def test_errors_of_each_language_are_caught() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE item (id integer PRIMARY KEY); INSERT INTO item VALUES (1)")
+        with pytest.raises(errors.UniqueViolation):
+            db.sql("INSERT INTO item VALUES (1)")
+        with pytest.raises(errors.DuplicateKey):
+            db.collection("item").insert_one({"_id": 1})
+    with pytest.raises(errors.DatabaseClosed):
+        db.sql("SELECT 1")
+
+
+@pytest.mark.parametrize("name", ["UniqueViolaton", "ParamSpec", "_pymongo"])
+def test_other_names_are_not_there(name: str) -> None:
+    assert not hasattr(errors, name)
+
+
+def test_errors_of_sql_and_connections_load_neither_pymongo_nor_the_client() -> None:
+    program = "import sys; from phantomdb.errors import ConnectionLost, UniqueViolation; print(*sys.modules)"
+    loaded = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
+    assert "phantomdb.errors" in loaded and not {"pymongo", "phantomdb.client"} & set(loaded)

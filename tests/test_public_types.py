@@ -1,0 +1,97 @@
+"""What a program holds is typed: mypy accepts its right uses, and finds each typo."""
+from __future__ import annotations
+
+import ast
+import inspect
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from phantomdb.core import document_types
+from phantomdb.core.option_types import OptionArguments
+from phantomdb.core.options import Options
+from phantomdb.frontends.document import collection, cursor, watching
+
+ROOT = Path(__file__).resolve().parent.parent
+# A line that must be refused ends with the code of mypy's error.
+PROGRAM = """
+from typing import Any, assert_type
+
+import phantomdb
+from phantomdb.core import document_types
+from phantomdb.errors import ConnectionLost, DiskFull, DuplicateKey, EmbeddedOnly, UniqueViolation
+from phantomdb.errors import UniqueViolaton  # attr-defined
+from phantomdb.frontends.document.collection import Collection
+
+
+def implements(ours: Collection) -> document_types.Collection:
+    return ours
+
+
+db = phantomdb.open("shop", durability="none", retention_s=5)
+phantomdb.open("shop", durabilty="none")  # call-arg
+phantomdb.open("shop", durability="never")  # arg-type
+db.colection("item")  # attr-defined
+db.collection("item").fnd_one({})  # attr-defined
+db["item"].update_one({}, {}, upsrt=True)  # call-arg
+db["item"].find().limt(1)  # attr-defined
+db["item"].insert_one({}).inserted  # attr-defined
+db.transaction().collection("item").fnd_one({})  # attr-defined
+db.session().collection("item").fnd_one({})  # attr-defined
+db.sql("SELECT 1").fetch_all()  # attr-defined
+db.graphql("{ a }").date  # attr-defined
+next(db.live("SELECT 1")).row  # attr-defined
+next(db.watch()).change  # attr-defined
+assert_type(db["item"].find_one({"_id": 1}), dict[str, Any] | None)
+assert_type(db["item"].find({}).sort("a").limit(1).to_list(), list[dict[str, Any]])
+
+shared = phantomdb.connect("shop")
+shared.colection("item")  # attr-defined
+shared["item"].fnd_one({})  # attr-defined
+shared.sql("SELECT 1").fetch_all()  # attr-defined
+assert_type(shared["item"].delete_one({}, session=shared.transaction()).deleted_count, int)
+
+
+async def awaited() -> None:
+    async with phantomdb.aio.connect("shop") as db:
+        await db.collection("item").find_one({})
+        db.colection("item")  # attr-defined
+        db.collection("item").fnd_one({})  # attr-defined
+        (await db.sql("SELECT 1")).fetch_all()  # attr-defined
+"""
+
+
+@pytest.mark.long                        # without its cache, mypy reads the whole package
+@pytest.mark.sample
+def test_mypy_finds_the_typos_and_nothing_else(tmp_path: Path) -> None:
+    program = tmp_path / "program.py"
+    program.write_text(PROGRAM, "utf-8")
+    done = subprocess.run([sys.executable, "-m", "mypy", program], cwd=ROOT, capture_output=True, text=True,
+                          check=False)
+    refused = re.findall(r"program\.py:(\d+): error: .*\[([a-z-]+)\]$", done.stdout, re.MULTILINE)
+    marked = [(str(number), line.partition("  # ")[2]) for number, line in enumerate(PROGRAM.splitlines(), 1)
+              if "  # " in line]
+    assert refused == marked, done.stdout + done.stderr
+
+
+def annotations(cls: type) -> dict[str, str]:
+    (definition,) = ast.parse(inspect.getsource(cls)).body
+    return {ast.unparse(line.target): ast.unparse(line.annotation) for line in definition.body
+            if isinstance(line, ast.AnnAssign)}
+
+
+def test_each_option_is_a_typed_argument_of_open() -> None:
+    assert "durability" in annotations(Options) and annotations(OptionArguments) == annotations(Options)
+
+
+def parameters(cls: type) -> dict[str, list[str]]:
+    return {name: list(inspect.signature(method).parameters)
+            for name, method in vars(cls).items() if inspect.isfunction(method) and not name.startswith("_")}
+
+
+@pytest.mark.parametrize("cls", [collection.Collection, cursor.Cursor, cursor.CommandCursor, watching.ChangeStream])
+def test_the_types_of_documents_have_each_method_and_parameter(cls: type) -> None:
+    assert parameters(cls) and parameters(getattr(document_types, cls.__name__)) == parameters(cls)
