@@ -6,6 +6,8 @@
 #   make test       build, lint, types, layers, and the fast tests
 #   make test-long  every test: crash sweeps, long runs, packaging; the fast ones also on the checked builds
 #   make bench      asv suite, then PhantomDB beside SQLite, LMDB, LevelDB and RocksDB
+#   make docs       the manual as a site, in build/site; a broken link fails
+#   make wheel      a manylinux wheel for this Python and processor, in dist
 #   make lint       ruff, mypy, import-linter, tidy and stub tests, a strict build
 #   make build      only the extensions     make debug  the invariants build, in build/debug/lib
 #   make lock       requirements/lock.txt after a change of pyproject.toml; make upgrade: with the newest of everything
@@ -48,10 +50,10 @@ unexport PYTHONPATH PYTHONHOME PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 .PHONY: help build extensions build-tested demo serve cluster test test-fast test-long test-long-sample test-debug \
-        test-shortcuts test-spread test-address test-lowest test-newest lint bench debug lock upgrade clean distclean
+        test-shortcuts test-spread test-address test-lowest test-newest lint bench docs wheel debug lock upgrade clean distclean
 
 help:
-	@sed -n '3,13s/^# *//p' Makefile
+	@sed -n '3,15s/^# *//p' Makefile
 
 # The environment: build tools first, since the project is built without isolation (its extensions are compiled once,
 # here, and not again in a temporary folder).
@@ -166,10 +168,22 @@ test-lowest test-newest: test-%: build
 	@build/$*/bin/python -m pip --disable-pip-version-check install -q $(CONSTRAINTS) build/$*/*.whl $(RANGE_TOOLS)
 	@build/$*/bin/python -m pytest -q -W default $(PARALLEL) $(RANGE_TESTS)
 
-$(VENV)/.bench: pyproject.toml $(LOCK) $(VENV)/.installed
-	@echo "== what benchmarks need"
-	@$(INSTALL) --no-build-isolation -e '.[bench]'
+$(VENV)/.bench $(VENV)/.docs $(VENV)/.wheel: $(VENV)/.%: pyproject.toml $(LOCK) $(VENV)/.installed
+	@echo "== what make $* needs"
+	@$(INSTALL) --no-build-isolation -e '.[$*]'
 	@touch $@
+
+docs: $(VENV)/.docs
+	@echo "== the manual: build/site/index.html"
+	@NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build --strict
+
+# From a new source distribution, so that nothing left over from an earlier build gets in. auditwheel finds the oldest
+# glibc that can run it, and puts that into its name.
+wheel: $(VENV)/.wheel
+	@echo "== wheel (compiles everything anew)"
+	@rm -rf build/wheel; $(BIN)/python setup.py -q sdist -d build/wheel
+	@$(PIP) wheel -q --no-deps --no-build-isolation --no-cache-dir -w build/wheel build/wheel/*.tar.gz
+	@PATH="$(abspath $(BIN)):$$PATH" auditwheel repair -w dist build/wheel/*.whl
 
 bench: $(VENV)/.bench
 	@echo "== asv, quick"
@@ -184,8 +198,8 @@ bench: $(VENV)/.bench
 COMPILE = UV_CUSTOM_COMPILE_COMMAND="make lock" $(BIN)/uv pip compile -q --universal --no-annotate
 lock upgrade: | $(VENV)/.environment
 	@$(PIP) install -q uv
-	@$(COMPILE) $(if $(filter upgrade,$@),--upgrade) --extra test --extra demo --extra bench pyproject.toml \
-	  -o $(LOCK) >/dev/null
+	@$(COMPILE) $(if $(filter upgrade,$@),--upgrade) --extra test --extra demo --extra bench \
+	  --extra docs --extra wheel pyproject.toml -o $(LOCK) >/dev/null
 	@mkdir -p build; rm -f build/lowest.txt          # else its versions would stay
 	@$(COMPILE) --no-deps --resolution lowest-direct pyproject.toml -o build/lowest.txt >/dev/null
 	@printf '%s\n' $(RANGE_TOOLS) | $(COMPILE) $(if $(filter upgrade,$@),--upgrade) -c build/lowest.txt pyproject.toml - \
@@ -194,7 +208,7 @@ lock upgrade: | $(VENV)/.environment
 clean:
 	rm -rf build dist clients/javascript/dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache asv_bench/.asv
 	find core frontends cluster tests asv_bench phantomdb -name '*.so' -delete -o -name __pycache__ -prune -exec rm -rf {} +
-	rm -f $(VENV)/.installed $(VENV)/.tools-for-tests $(VENV)/.bench
+	rm -f $(VENV)/.installed $(VENV)/.tools-for-tests $(VENV)/.bench $(VENV)/.docs $(VENV)/.wheel
 
 distclean: clean
 	rm -rf $(VENV) clients/javascript/node_modules

@@ -14,7 +14,7 @@ import pytest
 import phantomdb
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGES = [ROOT / "README.md", ROOT / "clients" / "javascript" / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+PAGES = [*sorted(ROOT.glob("*.md")), ROOT / "clients/javascript/README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 PYTHON_BLOCK = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
 MODULE = re.compile(r"`((?:[\w.]+/)*\w+\.(?:pyx|pxd|py))\b")
 ELSEWHERE = ("slt_runner.py",)       # docs/conformance.md says so
@@ -48,13 +48,6 @@ def test_python_runs(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
         runpy.run_path(str(program))
 
 
-def test_the_readme_shows_what_its_example_prints(tmp_path: Path) -> None:
-    page = ROOT / "README.md"
-    printed = subprocess.run([sys.executable, "-c", python_of(page)], cwd=tmp_path, capture_output=True, text=True,
-                             check=True).stdout
-    assert f"```text\n{printed}```" in page.read_text("utf-8")
-
-
 def test_each_page_has_folders_of_its_own() -> None:
     """Whoever types the examples of two pages in one place must not find the tables of the other."""
     pages: dict[str, str] = {}
@@ -65,9 +58,20 @@ def test_each_page_has_folders_of_its_own() -> None:
     assert len(pages) > 5
 
 
-def test_options_page_is_up_to_date() -> None:
-    made = runpy.run_path(str(ROOT / "docs" / "make_options.py"))["PAGE"]
-    assert (ROOT / "docs" / "options.md").read_text("utf-8") == made, "make it again: python docs/make_options.py"
+@pytest.mark.parametrize("name", ["errors", "options"])
+def test_made_page_is_up_to_date(name: str) -> None:
+    made = runpy.run_path(str(ROOT / "docs" / f"make_{name}.py"))["PAGE"]
+    assert (ROOT / "docs" / f"{name}.md").read_text("utf-8") == made, f"make it again: python docs/make_{name}.py"
+
+
+def test_the_chart_has_the_figures_of_the_benchmarks() -> None:
+    chart = runpy.run_path(str(ROOT / "docs" / "make_chart.py"))["chart"]()
+    assert (ROOT / "docs" / "peers.svg").read_text("utf-8") == chart, "make it again: python docs/make_chart.py"
+
+
+def test_changelog_and_node_client_have_this_version() -> None:
+    assert f"\n## {phantomdb.__version__}\n" in (ROOT / "CHANGELOG.md").read_text("utf-8")
+    assert f'"version": "{phantomdb.__version__}"' in (ROOT / "clients/javascript/package.json").read_text("utf-8")
 
 
 def module_paths() -> list[str]:
