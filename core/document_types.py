@@ -13,7 +13,7 @@ from pymongo.results import BulkWriteResult, DeleteResult, InsertManyResult, Ins
 Document = dict[str, Any]
 Filter = Mapping[str, Any]
 Pipeline = Sequence[Mapping[str, Any]]
-Projection = Mapping[str, Any] | Iterable[str] | None
+Projection = Mapping[str, Any] | Sequence[str] | None
 Sort = Any                               # a field, pairs or a mapping, as in PyMongo
 InTransaction = Any                      # None, or a transaction of the same open() or connect()
 
