@@ -107,8 +107,9 @@ class Connection(Resource, ConnectionFields):
     def commit(self) -> None:
         """Does nothing without a transaction. Raises OperationalError with sqlstate 40001 if another transaction
         changed what this one read; it was rolled back, and may be run again."""
-        self._check()
-        if self._session.in_transaction:
+        if self._database is None:
+            self._check()
+        if self._session.all_rows is not None:
             try:
                 (self._session if self._history is None else self._history).commit()
             except TRANSLATED as error:
@@ -118,7 +119,8 @@ class Connection(Resource, ConnectionFields):
         """Without a transaction it does nothing."""
         if self._is_collected:                               # collected together with objects that now clean up
             return
-        self._check()
+        if self._database is None:
+            self._check()
         try:
             self._session.rollback()
         except TRANSLATED as error:
@@ -156,20 +158,13 @@ class Connection(Resource, ConnectionFields):
         if self._database is None:
             raise InterfaceError("the connection is closed")
 
-    def _run(self, operation: str, parameters: Parameters) -> Result:
-        """Runs a statement without autocommit: it may begin the transaction, and may have to be replayed."""
-        if self._session.all_rows is None:
-            if not operation.lstrip()[:5].lower().startswith(_BEGINNINGS):
-                self._begin()
-            elif self._history is not None:                  # it still has the statements of the last transaction
-                self._history.spoil()
-        call: Callable[[], Result] = partial(self._sql.execute, operation, parameters)
-        return call() if self._history is None else self._history.run(operation, call)
-
-    def _begin(self) -> None:
-        self._session.begin()
-        if self._history is not None:
-            self._history.clear()
+    def _begin_for(self, operation: str) -> None:
+        """Begins the transaction of a first statement, unless that does it itself."""
+        is_own = operation.lstrip()[:5].lower().startswith(_BEGINNINGS)
+        if not is_own:
+            self._session.begin()
+        if self._history is not None:                        # it still has the statements of the last transaction
+            self._history.calls = None if is_own else []
 
     def _repeat_conflicts(self) -> None:
         """From now on a transaction that meets a conflict is replayed automatically, provided that each of its
@@ -228,10 +223,10 @@ class Cursor(ResultCursor):
         connection = self.connection
         try:
             if not connection._autocommit and not connection._session.in_transaction:
-                connection._begin()
-            call = partial(connection._sql.execute_many, operation, list(rows))
-            history = None if connection._autocommit else connection._history
-            self.rowcount = call() if history is None else history.run(operation, call)
+                connection._begin_for("")
+            execute, history = connection._sql.execute_many, None if connection._autocommit else connection._history
+            many = list(rows)
+            self.rowcount = execute(operation, many) if history is None else history.run(execute, operation, many)
         except TRANSLATED as error:
             raise translated(error) from error
         return self

@@ -7,55 +7,41 @@ after anything that cannot be replayed: DDL, an error inside the transaction, a 
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from phantomdb.core._ext.rows.result_cursor import KeptCalls
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.storage.transactions import Tries
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.result import Result
     from phantomdb.core.query.session import Session
 
 T = TypeVar("T")
-MAX_STATEMENTS = 1000
-MAX_ROWS = 1000                          # of a result that is kept for comparison
 TIMEOUT_S = 10.0
 _REPEATABLE = ("select", "insert", "update", "delete", "merge", "with", "values", "savepoint", "release", "rollback to")
 
 
-class History:
-    """The statements of the current transaction, each with its result."""
+class History(KeptCalls):
+    """The statements of the current transaction, each with its result. `calls` None: they cannot be replayed."""
 
     def __init__(self, session: Session) -> None:
-        self._session = session
-        self._calls: list[tuple[Callable[[], Result | int], Result | int]] | None = []   # None: cannot be replayed
-
-    def clear(self) -> None:
-        """A transaction begins."""
-        self._calls = []
+        self._session, self.calls = session, []
 
     def spoil(self) -> None:
-        self._calls = None
+        self.calls = None
 
-    def run(self, operation: str, call: Callable[[], T]) -> T:
-        """Calls `call`, which runs a statement. On a conflict the whole transaction is replayed."""
-        try:
-            result = call()
-        except RetryableConflict as conflict:
-            if self._calls is None:
-                raise
-            try:
-                result = self._again(call, conflict)
-            except BaseException:
-                self._give_up()
-                raise
-        except BaseException:
+    def recovered(self, error: BaseException, call: Callable[[], T]) -> T:
+        """Called when a statement has failed. After a conflict the whole transaction is replayed."""
+        if not isinstance(error, RetryableConflict) or not self._is_repeatable():
             self.spoil()
+            raise error
+        try:
+            return self._again(call, error)
+        except BaseException:
+            self._give_up()
             raise
-        self._keep(operation, call, result)
-        return result
 
     def _give_up(self) -> None:
         """Leaves a failed transaction, as any error does, so that later statements cannot be committed alone."""
@@ -69,32 +55,25 @@ class History:
         try:
             self._session.commit()
         except RetryableConflict as conflict:
-            if not self._calls:
+            if not self.calls or not self._is_repeatable():
                 raise
             self._again(self._session.commit, conflict)
 
-    def _keep(self, operation: str, call: Callable[[], Any], result: Any) -> None:
-        if self._calls is None:
-            return
-        text = operation.lstrip()[:16].lower()
-        is_small = isinstance(result, int) or (result._source is None and result.row_count <= MAX_ROWS)
-        if is_small and text.startswith(_REPEATABLE) and "advisory" not in operation and (
-                len(self._calls) < MAX_STATEMENTS):
-            self._calls.append((call, result))
-        else:
-            self.spoil()
+    def _is_repeatable(self) -> bool:
+        return self.calls is not None and all(
+            text.lstrip()[:16].lower().startswith(_REPEATABLE) and "advisory" not in text
+            for _, text, _, _ in self.calls)
 
     def _again(self, last: Callable[[], T], conflict: RetryableConflict) -> T:
         """Replay all statements, then call `last`. Raises RetryableConflict if a result differs or the time is up."""
-        calls: Sequence[tuple[Callable[[], Any], Any]] = self._calls or ()
         tries = Tries(TIMEOUT_S)
         while True:
             self._session.rollback()
             tries.wait(conflict)
             self._session.begin()
             try:
-                for call, before in calls:
-                    if not _is_same(call(), before):
+                for execute, operation, parameters, before in self.calls or ():
+                    if not _is_same(execute(operation, parameters), before):
                         break
                 else:
                     return last()

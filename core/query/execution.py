@@ -75,7 +75,7 @@ class Executor(QueryExecutor):
             result = program.result(program.run(self, rows, parameters, source, unfinished))
         finally:
             self.session.sequence_values.update(rows.sequences.noted())
-        self.session.engine.figures.note(program.table, result.row_count)
+        self.session.engine.figures.note(program.table, result.row_count, is_update=program.tag == "UPDATE")
         return result
 
     def source_of(self, statement: plan.Change) -> plan.Query:

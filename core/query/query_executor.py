@@ -5,7 +5,7 @@
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -69,6 +69,18 @@ class QueryExecutor:
         """All rows of a query, read before the first change is made."""
         result = self._run(self.prepared.of(query, rows.catalog), rows, parameters, "")
         return result if isinstance(result, list) else result.fetchall()
+
+    def consumed(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any],
+                 consume: Callable[[Iterable[Row]], T]) -> T:
+        """consume(rows_of()), if possible without a list of the rows. It is for a query of stored records, from which
+        the row executor never retreats. `consume` may change rows, and must not return None."""
+        if self.session.only_executor is None and self.profiles is None:
+            check = None if self.session.cancellation is None else self.session.cancellation.check
+            result: T | None = self.prepared.of(query, rows.catalog).rows(rows.transaction.core, parameters, rows, None,
+                                                                          check, consume)
+            if result is not None:
+                return result
+        return consume(self.rows_of(query, rows, parameters))
 
     def _run(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], tag: str
              ) -> list[Row] | Result:

@@ -34,7 +34,8 @@ class PreparedRun:
     def _is_stale(self) -> bool:
         """Whether a table has more changes than its limit, so that another plan may be better."""
     def rows(self, core: TransactionCore | None, parameters: Sequence[Any], rows: RowTransaction | None = None,
-             version: bytes | None = None, check: Callable[[], object] | None = None) -> Any:
+             version: bytes | None = None, check: Callable[[], object] | None = None,
+             consume: Callable[[Iterable[Any]], Any] | None = None) -> Any:
         """The result of RowPlan.run(); None: the vector executor must run it, or it needs `rows`, which are missing."""
     def few_rows(self, core: TransactionCore, parameters: Sequence[Any], most_cost: float,
                  consume: Callable[[Iterable[Any]], Any] | None = None) -> Any:

@@ -45,8 +45,8 @@ cdef class PreparedRun:
                 return True
         return False
 
-    def rows(self, core, parameters, rows=None, version=None, check=None):
-        return self.result(core, parameters, rows, version, check, None, INFINITY)
+    def rows(self, core, parameters, rows=None, version=None, check=None, consume=None):
+        return self.result(core, parameters, rows, version, check, consume, INFINITY)
 
     def few_rows(self, core, parameters, double most_cost, consume=None):
         return self.result(core, parameters, None, None, None, consume, most_cost)

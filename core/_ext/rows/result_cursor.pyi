@@ -1,6 +1,6 @@
 """The calls of a DB-API cursor that come with every statement. phantomdb/dbapi_connection.py has the others."""
-from collections.abc import Mapping, Sequence
-from typing import Any, Self
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Self, TypeVar
 
 from phantomdb.core.database import Database
 from phantomdb.core.query.result import Result
@@ -8,8 +8,17 @@ from phantomdb.core.query.session import Session
 from phantomdb.core.values import Type
 from phantomdb.dbapi_repetition import History
 
+_T = TypeVar("_T", Result, int)
+
+class KeptCalls:
+    """The base of History (phantomdb/dbapi_repetition.py), which has `recovered(error, call)`."""
+
+    calls: list[tuple[Callable[[str, Any], Any], str, Any, Any]] | None      # the arguments of run(), and its result
+    def run(self, execute: Callable[[str, Any], _T], operation: str, parameters: Any) -> _T:
+        """Runs a statement and keeps the call. `calls` becomes None if they are too many, or a result is large."""
+
 class ConnectionFields:
-    """What a cursor reads of its connection. Its subclass has `_run(operation, parameters)`."""
+    """What a cursor reads of its connection. Its subclass has `_begin_for(operation)`."""
 
     _database: Database | None           # None: it is closed
     _session: Session

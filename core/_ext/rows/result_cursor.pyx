@@ -1,14 +1,39 @@
 """The calls of a DB-API cursor that come with every statement. phantomdb/dbapi_connection.py has the others."""
 cimport cython
 
+from functools import partial
+
 from .result_fields cimport ResultFields
+
+cdef enum:
+    MAX_STATEMENTS = 1000
+    MAX_ROWS = 1000                  # of a result that is kept for comparison
+
+
+cdef class KeptCalls:
+    """The base of History (phantomdb/dbapi_repetition.py), which has `recovered(error, call)`."""
+
+    cdef public list calls
+
+    cpdef object run(self, execute, operation, parameters):
+        try:
+            result = execute(operation, parameters)
+        except BaseException as error:
+            result = self.recovered(error, partial(execute, operation, parameters))
+        if self.calls is not None and len(self.calls) < MAX_STATEMENTS and (type(result) is int or (
+                (<ResultFields?> result)._source is None and (<ResultFields> result).row_count <= MAX_ROWS)):
+            self.calls.append((execute, operation, parameters, result))
+        else:
+            self.calls = None
+        return result
 
 
 @cython.auto_pickle(False)
 cdef class ConnectionFields:
-    """What a cursor reads of its connection. Its subclass has `_run(operation, parameters)`."""
+    """What a cursor reads of its connection. Its subclass has `_begin_for(operation)`."""
 
-    cdef public object _database, _session, _sql, _history, _autocommit
+    cdef public object _database, _session, _sql, _autocommit
+    cdef public KeptCalls _history
 
 
 cdef class ResultCursor:
@@ -45,10 +70,12 @@ cdef class ResultCursor:
             self._refuse()
         self._result, self.rowcount = None, -1
         try:
-            if connection._autocommit or (connection._history is None and connection._session.all_rows is not None):
+            if not connection._autocommit and connection._session.all_rows is None:
+                connection._begin_for(operation)
+            if connection._history is None or connection._autocommit:
                 result = connection._sql.execute(operation, parameters)
             else:
-                result = connection._run(operation, parameters)
+                result = connection._history.run(connection._sql.execute, operation, parameters)
         except Exception as error:
             self._raise(error)
             raise

@@ -13,7 +13,7 @@ from phantomdb.core._ext.rows.row_changes import OnConflict, RowChange, RowDelet
 from phantomdb.core.query import plan
 from phantomdb.core.query.changes.merges import Clause, RowMerge
 from phantomdb.core.query.changes.programs import ChangeProgram, over_row
-from phantomdb.core.query.planning.facts import PARAMETER, SUBQUERY, WRITES, facts, traits_of
+from phantomdb.core.query.planning.facts import PARAMETER, RECORD, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts, traits_of
 from phantomdb.core.query.planning.rewrite import columns_of, outputs, references, substitute, transform, walk
 from phantomdb.core.tables.reach import reach_of
 from phantomdb.core.tables.rules import rules_of
@@ -174,12 +174,17 @@ class _Compiler:
         returning = (None if isinstance(statement, plan.Merge) else statement.returning) or plan.Returning((), (), ())
         takes_many = bool(values) and not self.subqueries and len(self.operations) == 1 and not any(
             facts(expression).traits & (PARAMETER | SUBQUERY) for expression in self.expressions)
+        reach = reach_of(self.operations)
+        # Functions and triggers could tell in which order rows are computed and written. A delete takes a list, whose
+        # index entries it sorts.
+        is_streamed = isinstance(change, RowUpdate) and query is not None and self.late is None and (
+            not reach.has_triggers and facts(query.plan).traits & (RECORD | ROUTINE | SUBQUERY | VOLATILE) == RECORD)
         return ChangeProgram(
             self.rules.number, type(statement).__name__.upper(), query, cells, key, self.late,
             any(facts(cell).traits & WRITES for row in values for cell in row), change,
             tuple(zip([check.view for check in checks], conditions, strict=True)), tuple(self.subqueries), values,
-            tuple(self.expressions), takes_many, reach_of(self.operations), returning.names,
-            tuple([item.column.type for item in returning.items]), row_checks)
+            tuple(self.expressions), takes_many, reach, returning.names,
+            tuple([item.column.type for item in returning.items]), row_checks, is_streamed)
 
     # ---------------------------------------------------------------- the query
 

@@ -2,7 +2,7 @@
 
     UPDATE t SET a = a + 1 WHERE b > 5 RETURNING c      t has CHECK (a < d)
 
-    the query gives   a + 1 | row key | record          for each row, before the first row is changed
+    the query gives   a + 1 | row key | record          for each row, as it was before the first change
     the writer        decodes d, tests a < d, stores the row, updates its index entries, and decodes c
 
 compile.py makes programs. Rows of VALUES need no query: they are computed from the parameters.
@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.rows.row_expressions import (
@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
 
+T = TypeVar("T")
 Row = tuple[Any, ...]
 Cells = tuple[tuple[RowExpression, ...], ...]
 Checks = tuple[tuple[str | None, Callable[..., object]], ...]                # see row_changes.set_checks()
@@ -45,6 +46,8 @@ class Queries(Protocol):
 
     def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str) -> Result: ...
     def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]: ...
+    def consumed(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any],
+                 consume: Callable[[Iterable[Row]], T]) -> T: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +74,7 @@ class ChangeProgram:
     names: tuple[str, ...]               # of RETURNING
     types: tuple[Type, ...]
     row_checks: RowChecks | None         # of row security
+    is_streamed: bool                    # a row may be written before the query has computed the next one
 
     def run(self, executor: Queries, rows: RowTransaction, parameters: Sequence[Any],
             source: list[Row] | None = None, unfinished: Unfinished | None = None) -> int | list[Row]:
@@ -80,16 +84,22 @@ class ChangeProgram:
         if self.subqueries:
             results = {id(query): executor.rows_of(query, rows, parameters) for query in self.subqueries}
             tail = (*tail, results)
-        source_rows: Iterable[Row]
-        if self.query is None:
-            source_rows = self.rows_of_cells((tail,))
-        elif source is None and self.tag == "INSERT":
-            result = executor.query(self.query, rows, parameters, "")
-            source_rows = (row for part in result.parts(PART_ROWS) for row in part)
-        else:
-            source_rows = executor.rows_of(self.query, rows, parameters) if source is None else source
         checks = self._checks(tail, lambda query, values: executor.rows_of(query, rows, values))
-        return self.change.run(rows.transaction.core, rows, self.shaped(source_rows, tail), tail, checks, unfinished)
+
+        def write(source_rows: Iterable[Row]) -> int | list[Row]:
+            return self.change.run(rows.transaction.core, rows, self.shaped(source_rows, tail), tail, checks,
+                                   unfinished)
+
+        if self.query is None:
+            return write(self.rows_of_cells((tail,)))
+        if source is not None:
+            return write(source)
+        if self.tag == "INSERT":
+            result = executor.query(self.query, rows, parameters, "")
+            return write(row for part in result.parts(PART_ROWS) for row in part)
+        if self.is_streamed:
+            return executor.consumed(self.query, rows, parameters, write)
+        return write(executor.rows_of(self.query, rows, parameters))
 
     def run_many(self, rows: RowTransaction, parameters: Sequence[Sequence[Any]]) -> int:
         """Runs an INSERT that `takes_many` for all rows of parameters as one statement."""

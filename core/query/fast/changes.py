@@ -175,9 +175,8 @@ def _moment(cell: plan.Expression) -> RowExpression | None:
 def _of_query(program: ChangeProgram, change: RowChange, fits: ParameterTypes, read: Read | None, query: PreparedQuery,
               catalog: Catalog) -> FastChange:
     shaped = None if program.key is None and program.late is None else program.shaped
-    # A delete takes a list, whose index entries it sorts.
     rows = KeyChange(change.attempt, fits, read, shaped) if read is not None else ScanChange(
-        change.attempt, fits, query, MOST_COST, shaped, shaped is None and program.tag == "UPDATE")
+        change.attempt, fits, query, MOST_COST, shaped, program.is_streamed)
     return FastChange(catalog, program.tag, True, program.table, rows.apply)
 
 

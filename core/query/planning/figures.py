@@ -13,6 +13,7 @@ import datetime
 from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
+from functools import partial
 from itertools import compress, filterfalse, repeat
 from operator import eq, is_
 from typing import TYPE_CHECKING, Any
@@ -40,6 +41,7 @@ MOST_COMMON = 20                         # values kept, if they are more frequen
 SLICES = 50                              # in a histogram
 CHANGED_FRACTION = 0.1  # of the rows; figures are stale when more than this and CHANGED_ROWS have changed
 CHANGED_ROWS = 500
+KEPT_COUNTS = 7                          # of stale figures in a row that pass on their count, after updates alone
 LONGEST_CHARACTERS = 200                 # of a value in the statistics
 INTERPOLATED_BYTES = 12
 NULL_BYTES = 0.125                       # the overhead of any value in a record
@@ -48,16 +50,21 @@ NULL_BYTES = 0.125                       # the overhead of any value in a record
 COMPARED = frozenset({Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIME,
                       Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.UUID})
 
+Sample = Sequence[Sequence[Any]]
 _FIELD_CLASSES = {type(None), bool, int, float, Decimal, str, datetime.datetime}     # of the fields that are compared
 
 
 class TableFigures:
     """The figures of one table at one time. They are stale once more than `changed_limit` changes have been noted,
-    which is a `fraction` of the rows. `documents` returns a column of some rows, for statistics of its fields."""
+    which is a `fraction` of the rows. `documents` returns a column of some rows, for statistics of its fields.
+    `sample` may be a function, which is called when a column is first asked for."""
+
+    moved_limit = -1.0                   # the inserts and deletes up to which `row_count` holds
+    kept_count = 0                       # how many figures before these had the same count
 
     def __init__(self, row_count: float, changed_limit: float, columns: Mapping[int, ColumnStatistics],
                  documents: Callable[[int], Sequence[Any]], table: Table | None = None, numbers: Sequence[int] = (),
-                 sample: Sequence[Sequence[Any]] = (), fraction: float = CHANGED_FRACTION) -> None:
+                 sample: Sample | Callable[[], Sample] = (), fraction: float = CHANGED_FRACTION) -> None:
         self.row_count, self.changed_limit, self.fraction = row_count, changed_limit, fraction
         self._columns: dict[int, ColumnStatistics | None] = dict(columns)
         self._fields: dict[tuple[int, tuple[str | int, ...]], ColumnStatistics | None] = {}
@@ -88,11 +95,14 @@ class TableFigures:
             return None
 
     def _of_column(self, number: int) -> ColumnStatistics | None:
-        if self._table is None or number not in self._numbers or not self._sample:
+        if self._table is None or number not in self._numbers:
             return None
+        sample = self._sample
+        if callable(sample):
+            sample = self._sample = sample()
         position = self._numbers.index(number)
-        values = [row[position] for row in self._sample]
-        return column_statistics(values, *compared(self._table, number), self.row_count)
+        values = [row[position] for row in sample]
+        return column_statistics(values, *compared(self._table, number), self.row_count) if values else None
 
 
 def compared(table: Table, number: int) -> tuple[bool, bool]:
@@ -163,14 +173,17 @@ class FiguresCache:
     def __init__(self, tables: TableStore) -> None:
         self._tables = tables
         self.changed: defaultdict[int, int] = defaultdict(int)           # changed rows, by table
+        self._updated: defaultdict[int, int] = defaultdict(int)          # ... of which these are known to be updates
         self._analyzed: dict[int, int] = {}                  # ... at the time of the last ANALYZE
         self._seen: dict[int, int] = {}
         self._known: dict[int, tuple[Table, TableFigures]] = {}
         self.foreign: ForeignChanges | None = None           # on a node of a cluster
 
-    def note(self, table: int, count: int) -> None:
+    def note(self, table: int, count: int, *, is_update: bool = False) -> None:
         """Notes that `count` rows of the table have changed, or are about to."""
         self.changed[table] += count
+        if is_update:
+            self._updated[table] += count
 
     def seen(self, table: int, row_count: int) -> None:
         """Notes the number of rows that a scan has found. On a follower no statement reports what changes."""
@@ -217,11 +230,14 @@ class FiguresCache:
         return rows, sum(len(record) + len(key) for record, key in sample) / max(1, len(sample))
 
     def _computed(self, table: Table, before: TableFigures | None, core: TransactionCore | None) -> TableFigures:
-        def documents(number: int) -> Sequence[Any]:
+        def sampled(numbers: Sequence[int]) -> Sample:
             try:
-                return [row[0] for row in sample_of(self._tables, table, [number])[1]]
+                return sample_of(self._tables, table, numbers)[1]
             except GroupUnavailable:
                 return ()
+
+        def documents(number: int) -> Sequence[Any]:
+            return [row[0] for row in sampled([number])]
 
         changed = self.changed.get(table.id, 0)
         stored = self._tables.catalogs.statistics(table.id)
@@ -230,12 +246,20 @@ class FiguresCache:
             if changed <= limit:
                 return TableFigures(float(stored.row_count), limit, stored.columns, documents)
         numbers = [column.id for column in table.columns if column.type.kind in COMPARED]
-        rows, sample = sample_of(self._tables, table, numbers, core)
+        moved = changed - self._updated.get(table.id, 0)
+        kept = before if before and moved <= before.moved_limit and before.kept_count < KEPT_COUNTS else None
+        rows, sample = sample_of(self._tables, table, numbers, core) if kept is None else (
+            kept.row_count, partial(sampled, numbers))
         fraction = CHANGED_FRACTION
         if before is not None and abs(before.row_count - rows) <= rows * CHANGED_FRACTION:
             fraction = min(2 * before.fraction, 1.0)         # rows change, but their number does not
-        return TableFigures(rows, changed + rows * fraction + CHANGED_ROWS, {}, documents, table, numbers, sample,
-                            fraction)
+        figures = TableFigures(rows, changed + rows * fraction + CHANGED_ROWS, {}, documents, table, numbers, sample,
+                               fraction)
+        if kept is not None:
+            figures.moved_limit, figures.kept_count = kept.moved_limit, kept.kept_count + 1
+        elif core is None:                                   # a transaction's own rows may be rolled back
+            figures.moved_limit = moved + rows * CHANGED_FRACTION
+        return figures
 
 
 def sample_of(tables: TableStore, table: Table, numbers: Sequence[int], core: TransactionCore | None = None
