@@ -133,6 +133,7 @@ class StatementContext:
 
 _current: ContextVar[StatementContext | None] = ContextVar("statement", default=None)
 enter, leave = _current.set, _current.reset      # `use` in two calls, for the shortest statements
+running = _current.get                           # current(), but None outside a statement
 
 
 def current() -> StatementContext:

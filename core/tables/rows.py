@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
@@ -62,8 +63,7 @@ def cover_validated(keys: TransactionKeySpace, start: bytes, stop: bytes) -> Non
     keys.cover(start, stop, True)
 
 
-def utc_now() -> datetime.datetime:
-    return datetime.datetime.now(datetime.UTC)
+utc_now: Callable[[], datetime.datetime] = partial(datetime.datetime.now, datetime.UTC)
 
 
 class _Catalogs(CatalogCache):

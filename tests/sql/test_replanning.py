@@ -6,8 +6,9 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.query.fast.prepared import PreparedQuery
+from phantomdb.core.query.fast.prepared import PROVEN_CHANGES, PreparedQuery
 from phantomdb.core.query.fast.queries import FastQuery
+from phantomdb.core.query.planning import figures
 from phantomdb.frontends.sql.frontend import SqlSession
 
 
@@ -40,7 +41,8 @@ def test_a_query_leaves_the_vector_executor_when_its_table_has_shrunk(sql: SqlSe
 def test_a_plan_that_reads_what_it_expects_outlasts_more_changes(sql: SqlSession) -> None:
     query = prepared(sql, "SELECT sum(n) FROM t WHERE a = ?", (1,))
     first = query.row_plan()
-    sql.execute("UPDATE t SET n = 2 WHERE a < 400")
+    for _ in range(PROVEN_CHANGES // 6000):
+        sql.execute("UPDATE t SET n = n + 1")
     assert query.row_plan() is first
     sql.execute("UPDATE t SET n = 3")
     assert query.row_plan() is not first
@@ -53,3 +55,20 @@ def test_a_plan_that_reads_more_is_made_again(sql: SqlSession) -> None:
     sql.execute("INSERT INTO t SELECT 1, i, 1 FROM generate_series(5, 1999) AS g(i)")
     assert sql.execute(text, (1,)).fetchall() == [(2000,)]
     assert query.row_plan() is not first
+
+
+def test_updates_renew_the_statistics_of_columns_without_a_count(sql: SqlSession, monkeypatch: pytest.MonkeyPatch
+                                                                 ) -> None:
+    cache, table = sql.session.engine.figures, sql.session.catalog.table(sql.session.engine.table_ids(["t"])[0])
+    samples: list[object] = []
+    sample_of = figures.sample_of
+    monkeypatch.setattr(figures, "sample_of", lambda *arguments: samples.append(0) or sample_of(*arguments))
+    assert cache.of(table).row_count == 6000
+    samples.clear()
+    sql.execute("UPDATE t SET n = NULL")
+    after = cache.of(table)
+    assert (after.row_count, samples) == (6000, [])
+    statistics = after.column(table.columns[2].id)
+    assert statistics is not None and statistics.null_fraction == 1
+    sql.execute("DELETE FROM t WHERE a >= 200")
+    assert cache.of(table).row_count == 1000

@@ -60,9 +60,10 @@ cdef class RowsFields:
         cdef const char *data
         cdef bytes key
         cdef int status
+        cdef bint is_read_committed
         if core is None:
             raise TypeError("these rows have no transaction of their own")
-        cdef bint is_read_committed = settles(core) and not is_holding(core)
+        is_read_committed = settles(core) and not is_holding(core)
         if (is_read_committed and not writes) or relations <= self.fenced:
             return 0
         core.require_open()
@@ -101,6 +102,10 @@ cdef class AttemptFields:
     def __init__(self, SessionFields caller not None, catalog, core, RowsFields open_rows):
         self.caller, self.catalog, self.core, self.open_rows = caller, catalog, core, open_rows
         self.scope, self.trigger_depth = caller.scope, caller.trigger_depth
+
+    @property
+    def timezone(self):
+        return self.scope[1]
 
     @property
     def now(self):

@@ -3,6 +3,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeAlias
 
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes, RowExpression
+from phantomdb.core._ext.rows.row_reader import RowReader
 from phantomdb.core._ext.storage.transaction import TransactionCore
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query.fast.attempts import Attempt
@@ -92,10 +93,9 @@ class ValuesChange:
                    attempt: Attempt | None = None) -> int | None: ...
 
 class KeyChange:
-    """Writes the rows of `read`, which `shaped` turns into source rows unless they are such already."""
+    """Writes the row of `query`, if there is one, which `shaped` turns into a source row unless it is one already."""
 
-    def __init__(self, write: Callable[..., Any], fits: ParameterTypes,
-                 read: Callable[[TransactionCore, Sequence[Any]], list[_Row] | None],
+    def __init__(self, write: Callable[..., Any], fits: ParameterTypes, query: KeyQuery,
                  shaped: Callable[[Iterable[_Row], _Row], Iterable[_Row]] | None) -> None: ...
     def apply(self, core: TransactionCore, parameters: Sequence[Any], rows: RowTransaction | None = None,
               attempt: Attempt | None = None) -> int | list[_Row] | None: ...
@@ -109,9 +109,9 @@ class ScanChange:
               attempt: Attempt | None = None) -> int | list[_Row] | None: ...
 
 class KeyQuery:
-    """Computes expressions over the row that `get`, a RowReader.get, finds, and the parameters."""
+    """Computes expressions over the row that `reader` finds by its key, and the parameters."""
 
-    def __init__(self, get: Callable[..., Any], key_of: Callable[[Sequence[Any]], _Row],
+    def __init__(self, reader: RowReader, key_of: Callable[[Sequence[Any]], _Row],
                  expressions: tuple[RowExpression, ...]) -> None: ...
     def read(self, core: TransactionCore, parameters: Sequence[Any]) -> list[_Row] | None:
         """None: the key needs a conversion."""

@@ -8,6 +8,8 @@
     KeyQuery                     the query of a change that finds its row by the primary key
 """
 cimport cython
+from cpython.ref cimport Py_INCREF
+from cpython.tuple cimport PyTuple_New, PyTuple_SET_ITEM
 from libc.stdint cimport uint64_t
 
 from functools import partial
@@ -15,9 +17,10 @@ from functools import partial
 from ..storage.transaction cimport TRANSACTION_OPEN, TransactionCore
 from ..storage.write_set cimport write_set_mark
 from .result_fields cimport ResultFields
+from .row_expressions cimport RowExpression
 from .row_expressions import computed_rows
 from .row_operators import TooManyRows as _TooManyRows
-from .row_reader cimport is_current
+from .row_reader cimport RowReader, is_current
 from .row_reader import STALE as _STALE
 from .session_fields cimport RowsFields, SessionFields, is_holding, settles
 from .writes import LoneChanges
@@ -277,6 +280,39 @@ cdef class ComparedRead:
 
 # -------------------------------------------------------------------- source rows
 
+cdef tuple computed(tuple expressions, object row):
+    cdef tuple values = PyTuple_New(len(expressions))
+    cdef Py_ssize_t i
+    for i in range(len(expressions)):
+        value = (<RowExpression?> expressions[i]).value(row)
+        Py_INCREF(value)
+        PyTuple_SET_ITEM(values, i, value)
+    return values
+
+
+@cython.final
+cdef class KeyQuery:
+    """Computes expressions over one stored row and the parameters."""
+
+    cdef RowReader reader
+    cdef object key_of
+    cdef tuple expressions
+
+    def __init__(self, RowReader reader not None, key_of, tuple expressions not None):
+        self.reader, self.key_of, self.expressions = reader, key_of, expressions
+
+    cpdef list read(self, TransactionCore core, parameters):
+        cdef tuple row
+        if core is None:
+            raise TypeError("a change needs a transaction")
+        try:
+            core.require_open()
+            row = self.reader.point(core, core.snapshot_ts, self.key_of(parameters))
+        except _refusals:                                    # the key needs a conversion
+            return None
+        return [] if row is None else [computed(self.expressions, row + tuple(parameters))]
+
+
 @cython.final
 cdef class ValuesChange:
     """Writes the rows of VALUES."""
@@ -293,9 +329,9 @@ cdef class ValuesChange:
         if self.is_raw:
             if len(parameters) != self.count:
                 return None
-            return self.write(core, rows, self.source((parameters,)), (), True, attempt)
+            return self.write(core, rows, self.rows_for(parameters), (), True, attempt)
         values = self.fits(parameters)
-        return None if values is None else self.write(core, rows, self.source((values,)), values, False, attempt)
+        return None if values is None else self.write(core, rows, self.rows_for(values), values, False, attempt)
 
     def apply_many(self, core, many, rows=None, attempt=None):
         if self.is_raw:
@@ -306,23 +342,27 @@ cdef class ValuesChange:
         changed = self.write(core, rows, self.source(many), (), self.is_raw, attempt)
         return len(changed) if type(changed) is list else changed
 
+    cdef list rows_for(self, tail):
+        return [computed(expressions, tail) for expressions in self.cells]
+
     cdef list source(self, tails):
         if len(self.cells) == 1:
             return _computed_rows(tails, self.cells[0])
-        return [_computed_rows((tail,), expressions)[0] for tail in tails for expressions in self.cells]
+        return [computed(expressions, tail) for tail in tails for expressions in self.cells]
 
 
 @cython.final
 cdef class KeyChange:
     """Writes the row of a KeyQuery."""
 
-    cdef object write, fits, read, shaped
+    cdef object write, fits, shaped
+    cdef KeyQuery query
 
-    def __init__(self, write, fits, read, shaped):
-        self.write, self.fits, self.read, self.shaped = write, fits, read, shaped
+    def __init__(self, write, fits, KeyQuery query not None, shaped):
+        self.write, self.fits, self.query, self.shaped = write, fits, query, shaped
 
     def apply(self, core, parameters, rows=None, attempt=None):
-        if (values := self.fits(parameters)) is None or (source := self.read(core, values)) is None:
+        if (values := self.fits(parameters)) is None or (source := self.query.read(core, values)) is None:
             return None
         if self.shaped is not None:
             source = list(self.shaped(source, tuple(values)))
@@ -354,25 +394,6 @@ cdef class ScanChange:
 
     def _consume(self, core, rows, values, attempt, source):
         return self.write(core, rows, source, values, False, attempt)
-
-
-@cython.final
-cdef class KeyQuery:
-    """Computes expressions over one stored row and the parameters."""
-
-    cdef object get, key_of
-    cdef tuple expressions
-
-    def __init__(self, get, key_of, tuple expressions not None):
-        self.get, self.key_of, self.expressions = get, key_of, expressions
-
-    def read(self, core, parameters):
-        cdef list rows
-        try:
-            rows = self.get(core, self.key_of(parameters))
-        except _refusals:                                    # the key needs a conversion
-            return None
-        return _computed_rows((<tuple> rows[0] + tuple(parameters),), self.expressions) if rows else rows
 
 
 # -------------------------------------------------------------------- texts

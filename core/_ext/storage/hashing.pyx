@@ -65,14 +65,16 @@ cdef uint64_t key_hash(const void *data, size_t size) noexcept nogil:
         p += 16
         rest -= 16
     if rest > 8:
-        k2 = 0
-        for i in range(<int> rest - 1, 7, -1):
-            k2 = (k2 << 8) | p[i]
+        k2 = get_u64(p + rest - 8) >> (8 * (16 - rest))
         h2 ^= _rotate(k2 * c2, 33) * c1
     if rest > 0:
-        k1 = 0
-        for i in range((8 if rest > 8 else <int> rest) - 1, -1, -1):
-            k1 = (k1 << 8) | p[i]
+        if rest >= 8:
+            k1 = get_u64(p)
+        elif size >= 8:              # the last word of the key, without the bytes that were mixed in
+            k1 = get_u64(p + rest - 8) >> (8 * (8 - rest))
+        else:
+            for i in range(<int> rest - 1, -1, -1):
+                k1 = (k1 << 8) | p[i]
         h1 ^= _rotate(k1 * c1, 31) * c2
     h1 ^= size
     h2 ^= size

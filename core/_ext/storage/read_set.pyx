@@ -36,6 +36,7 @@ cdef enum:
 
 cdef size_t KEY_BYTES_MAX = 1 << 30                     # sizes and capacities have 32 bits
 cdef size_t FIRST_TABLE_SIZE = 16
+cdef size_t FIRST_ARRAY_BYTES = 512                     # so that a short transaction allocates each array once
 cdef size_t MAX_REUSED_BYTES = 65536                         # by read_set_clear
 
 
@@ -90,7 +91,7 @@ cdef int _check_limit(const ReadSet *read_set, size_t more) noexcept nogil:
 
 # Returns `array` with room for `needed` items, or NULL; `array` is then unchanged.
 cdef void *_grown(void *array, size_t *capacity, size_t needed, size_t item_bytes) noexcept nogil:
-    cdef size_t larger = capacity[0] if capacity[0] else 16
+    cdef size_t larger = capacity[0] if capacity[0] else max(<size_t> 16, FIRST_ARRAY_BYTES // item_bytes)
     if needed <= capacity[0] and array != NULL:
         return array
     while larger < needed:

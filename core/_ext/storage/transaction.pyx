@@ -673,12 +673,12 @@ cdef class TransactionScan:
                 status = read_set_lower_range(reads, self.range_index, self.far_bound, len(self.far_bound))
             else:
                 status = read_set_extend_range(reads, self.range_index, self.far_bound, len(self.far_bound))
-        elif self.is_reverse:
-            edge = bytes((self.prefix,)) + key
-            status = read_set_lower_range(reads, self.range_index, edge, len(edge))
         else:
-            edge = bytes((self.prefix,)) + key + b"\0"      # the stop is exclusive
-            status = read_set_extend_range(reads, self.range_index, edge, len(edge))
+            edge = (<char *> &self.prefix)[:1] + key
+            if self.is_reverse:
+                status = read_set_lower_range(reads, self.range_index, edge, len(edge))
+            else:                                           # the stop is exclusive, and bytes end with a zero
+                status = read_set_extend_range(reads, self.range_index, edge, len(edge) + 1)
         if status < 0:
             return raise_status(status)
         return 0

@@ -62,10 +62,6 @@ class Attempt(AttemptFields):
         return self.scope[0]
 
     @property
-    def timezone(self) -> str:
-        return self.scope[1]
-
-    @property
     def zone(self) -> datetime.tzinfo:
         return zone_named(self.scope[1])
 

@@ -7,7 +7,7 @@ A FastChange finds its rows by the row executor, and only if these are few, sinc
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.row_changes import RowChange
@@ -21,7 +21,7 @@ from phantomdb.core.query.fast.attempts import Attempt, needs_session
 from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.parts import PLAIN_MOMENTS, NotFast, Preparer, simple_scan_of
 from phantomdb.core.query.fast.prepared import MOST_PASSED
-from phantomdb.core.query.fast.statements import FastChange, FastStatement, Parameters, Row, values_of
+from phantomdb.core.query.fast.statements import FastChange, FastStatement, Parameters, values_of
 from phantomdb.core.query.planning.facts import CONTEXT, PARAMETER, SUBQUERY, facts
 from phantomdb.core.query.rows.executor import MOST_COST
 from phantomdb.core.query.session import Session, StalePlan
@@ -30,14 +30,10 @@ from phantomdb.core.tables.rules import takes_values
 from phantomdb.core.values import Kind
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.session_state import SessionState
-
-# (transaction, parameters) -> the result of a change's query; None: an executor must run it.
-Read = Callable[["TransactionCore", Parameters], list[Row] | None]
 
 
 def prepare(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog) -> FastStatement | None:
@@ -76,7 +72,7 @@ class SessionChange(FastStatement):
 
     __slots__ = ("_fast", "_fits", "_passed", "_program", "_read", "_to_pass")
 
-    def __init__(self, catalog: Catalog, program: ChangeProgram, fits: ParameterTypes, read: Read | None,
+    def __init__(self, catalog: Catalog, program: ChangeProgram, fits: ParameterTypes, read: KeyQuery | None,
                  fast: FastChange | None) -> None:
         super().__init__(catalog, program.tag, True)
         self._program, self._fits, self._read, self._fast = program, fits, read, fast
@@ -112,7 +108,7 @@ class SessionChange(FastStatement):
         def work(rows: RowTransaction) -> Result:
             if rows.catalog is not self.catalog and not self.is_for(rows.catalog):
                 raise StalePlan
-            source = None if self._read is None else self._read(rows.transaction.core, values)
+            source = None if self._read is None else self._read.read(rows.transaction.core, values)
             result = session.executor.change(self._program, rows, values, source)
             if not self.used <= rows.fenced:
                 rows.fence_all(self.used, writes=True)
@@ -172,16 +168,16 @@ def _moment(cell: plan.Expression) -> RowExpression | None:
 
 # -------------------------------------------------------------------- queries
 
-def _of_query(program: ChangeProgram, change: RowChange, fits: ParameterTypes, read: Read | None, query: PreparedQuery,
-              catalog: Catalog) -> FastChange:
+def _of_query(program: ChangeProgram, change: RowChange, fits: ParameterTypes, read: KeyQuery | None,
+              query: PreparedQuery, catalog: Catalog) -> FastChange:
     shaped = None if program.key is None and program.late is None else program.shaped
     rows = KeyChange(change.attempt, fits, read, shaped) if read is not None else ScanChange(
         change.attempt, fits, query, MOST_COST, shaped, program.is_streamed)
     return FastChange(catalog, program.tag, True, program.table, rows.apply)
 
 
-def _read_by_key(query: plan.Query, preparer: Preparer) -> Read:
-    """A function that runs a query for one row by key with a call of the row reader, without operators."""
+def _read_by_key(query: plan.Query, preparer: Preparer) -> KeyQuery:
+    """Runs a query for one row by key with a call of the row reader, without operators."""
     if not isinstance(query.plan, plan.Project) or facts(query.plan).traits & SUBQUERY:
         raise NotFast
     simple = simple_scan_of(query.plan.input)
@@ -193,7 +189,7 @@ def _read_by_key(query: plan.Query, preparer: Preparer) -> Read:
     sources = {item.column.id: item.source for item in simple.scan.columns if item.column.id in used}
     if len(sources) < len(used):                             # the query uses columns of an inner projection
         raise NotFast
-    get = preparer.layout(simple.scan.table).reader(preparer.engine, list(sources.values())).get
+    reader = preparer.layout(simple.scan.table).reader(preparer.engine, list(sources.values()))
     positions = {number: position for position, number in enumerate(sources)}
     expressions = tuple([over_row(items[column.id], positions, len(positions)) for column in query.columns])
-    return KeyQuery(get, key_of, expressions).read
+    return KeyQuery(reader, key_of, expressions)

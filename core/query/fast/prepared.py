@@ -34,6 +34,7 @@ Row = tuple[Any, ...]
 T = TypeVar("T")
 U = TypeVar("U")
 PREPARED_QUERIES = 1000                  # in the cache
+PROVEN_CHANGES = 50_000                  # of a table's rows that a plan outlasts if it reads as few as expected
 MOST_PASSED = 64                         # runs that skip the row executor after one that gave up, at most
 
 
@@ -67,10 +68,11 @@ class PreparedQuery(PreparedRun):
             known: dict[int, TableFigures] = {}
             self._plan = executor.prepare(self.query, self.catalog, self._engine, core, known=known)
             # New estimates take milliseconds, so a plan that reads as few rows as expected is kept until each row of a
-            # table could have changed.
+            # table could have changed, and until the changes have taken much longer than that.
             self._changed = self._engine.figures.changed if known else {}
-            self._limits = tuple([(table, figures.changed_limit, figures.changed_limit + figures.row_count)
-                                  for table, figures in known.items()])
+            self._limits = tuple([
+                (table, figures.changed_limit, figures.changed_limit + max(figures.row_count, PROVEN_CHANGES))
+                for table, figures in known.items()])
             self._is_planned = True
             self._passed = self._to_pass = 0
         return self._plan

@@ -21,6 +21,7 @@ from phantomdb.core._ext.rows.row_expressions import (
     EvaluationContext, FloatComparison, FunctionValue, Membership, Negation, NullTest, ParameterResult, ParameterValue,
     RowExpression, RowFunction, SetMembership,
 )
+from phantomdb.core.query.context import running
 from phantomdb.core.query.errors import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.query.functions import registry
 from phantomdb.core.query.functions.registry import Volatility
@@ -30,7 +31,7 @@ from phantomdb.core.query.plan import (
 from phantomdb.core.query.planning.rewrite import chain
 from phantomdb.core.query.values import coercion
 from phantomdb.core.query.values.ordering import is_plain, sort_key
-from phantomdb.core.values import OBJECT_NAMES, Kind, Type, Value
+from phantomdb.core.values import TIMESTAMP, OBJECT_NAMES, Kind, Type, Value
 
 MAX_NESTING = 200                    # levels of an expression; a level takes three Python frames while it is compiled
 MAX_CHAIN = 10_000                   # operators in a chain; each uses some of the C stack while it runs
@@ -142,6 +143,9 @@ class _Compiler:
                 {part.type.kind for part in call.arguments} == {result.kind}):
             left, right = arguments
             compiled = Arithmetic(call.name, overload.python, left, right, result.bits)
+        elif call.name in ("now", "transaction_timestamp", "current_timestamp") and not arguments:
+            from phantomdb.core._ext.rows.row_times import TransactionTime
+            compiled = TransactionTime(running, overload.python)
         if overload.volatility is Volatility.IMMUTABLE:
             return self.computed_once(compiled, arguments)
         return self.once_per_run(compiled, arguments) if call.name in _OF_THE_TIME else compiled
@@ -179,7 +183,10 @@ class _Compiler:
         function = caster(cast.argument.type, cast.type, cast.is_explicit)
         if keeps_values(function):
             return argument
-        compiled = FunctionValue(function, [argument], True)
+        compiled: RowExpression = FunctionValue(function, [argument], True)
+        if cast.argument.type.kind is Kind.TIMESTAMPTZ and cast.type == TIMESTAMP:
+            from phantomdb.core._ext.rows.row_times import LocalTime
+            compiled = LocalTime(running, function, argument)
         if is_immutable_cast(cast.argument.type, cast.type):
             return self.computed_once(compiled, [argument])
         return self.once_per_run(compiled, [argument]) if cast.type.kind in _MOMENTS else compiled
