@@ -44,6 +44,8 @@ class ReplicaReport(Struct, frozen=True, array_like=True):
     members: Members | None = None   # only from the leader: the committed ones
     current: tuple[Number, ...] = () # only from the leader: the replicas that take its new entries, itself included
     copying: tuple[Number, Number] | None = None             # bytes of a checkpoint: those that have arrived, and all
+    split: tuple[Number, Annotated[int, Meta(ge=1, lt=TREES)]] | None = None     # the last: its entry, the trees kept
+    is_split_held_up: bool = False   # only from the leader: transactions have long kept it from splitting
 
 
 class Report(Struct, frozen=True, array_like=True):

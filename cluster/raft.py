@@ -219,6 +219,11 @@ class Raft(RaftState):
         wait meanwhile, and resume here if it takes too long."""
         self._leader().transfer(transferee, now)
 
+    def campaign(self, reason: str) -> None:
+        """Ask for votes at once. The caller knows that no leader can have a lease."""
+        if self._may_lead():
+            self._become_candidate(reason, is_transfer=True)
+
     def _leader(self) -> Leader:
         if not self.leading:
             raise ChangeRefused(f"replica {self.replica} does not lead; {self.leader or 'nobody known'} does")
@@ -388,8 +393,7 @@ class Raft(RaftState):
         elif isinstance(message, Append):
             self._append_entries(message)
         elif isinstance(message, TakeOver):
-            if self._may_lead():
-                self._become_candidate(f"node {node_of(message.sender)} has asked it to take over", is_transfer=True)
+            self.campaign(f"node {node_of(message.sender)} has asked it to take over")
         elif self.committed < message.start:
             self._behind = message.sender
         else:

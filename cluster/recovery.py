@@ -75,9 +75,13 @@ def recover(directory: str, without: set[int], others: Sequence[str] = (), empty
                 raise InvalidArgument(f"{other} belongs to another cluster")
             folders.append(Folders(other, its.owner))
         found = groups.found_in(folders)
-        due = _groups_due(known, found, without, empty, is_alone)
-        for group in due:                                    # first: a second attempt still accepts `others`
-            groups.take_over(folders[0], identity.replica, group, found.get(group.number))
+        due = _groups_due(groups.with_splits(known, found), found, without, empty, is_alone)
+        for group, holder in due.items():                    # first: a second attempt still accepts `others`
+            if holder in (None, group.number):
+                groups.take_over(folders[0], identity.replica, group, found.get(group.number))
+            else:
+                groups.take_over(folders[0], identity.replica, group, groups.found_in(folders[:1])[holder],
+                                 is_parent=True)
         if is_alone:
             _go_on_alone(directory, identity, log)
         taken = groups.found_in(folders[:1])
@@ -85,15 +89,18 @@ def recover(directory: str, without: set[int], others: Sequence[str] = (), empty
 
 
 def _groups_due(known: GroupMap, found: dict[int, Found], without: set[int], empty: Collection[int], is_alone: bool
-                ) -> list[Group]:
-    """The groups to take over. While the root goes on, one that is not at hand is left to another survivor."""
+                ) -> dict[Group, int | None]:
+    """The groups to take over, each with the one whose files have its rows. While the root goes on, one that is not at
+    hand is left to another survivor."""
     stopped = [group for group in known.groups
                if is_alone or not groups.has_majority(group, found.get(group.number), without)]
-    missing = [group for group in stopped if group.number not in found]
+    at_hand = {group.number: found[group.number] for group in stopped if group.number in found}
+    holders = {group: groups.holder_of(group, at_hand) for group in stopped}
+    missing = [group for group in stopped if holders[group] is None]
     if wrong := {*empty} - {group.number for group in missing}:
         raise InvalidArgument(f"--empty is for groups that have lost their majority, and are in none of these folders; "
                               f"not for group {min(wrong)}")
-    due = [group for group in stopped if group.number in found or group.number in empty]
+    due = {group: holder for group, holder in holders.items() if holder is not None or group.number in empty}
     if (is_alone or not due) and len(due) < len(stopped):
         places = "; ".join(f"group {group.number} was on nodes {', '.join(map(str, group.nodes))}"
                            for group in missing if group.number not in empty)

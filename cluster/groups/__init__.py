@@ -3,6 +3,7 @@
     the root's leader   view.py --> placement.py, balancer.py, orders.py --> map.py, a row of the root
     each node           the map --> keeper.py opens and removes replicas (folders.py, budgets.py) --> reports.py
     a group's leader    the map --> steering.py changes members, and hands over
+    a split             the map --> splits.py at each replica --> reports.py --> the map has both halves
 
 So whoever wants a replica or a leader elsewhere changes the map, and nothing else. Each step follows from the map and
 from what is on disk, and whoever dies in the middle has a successor that goes on.

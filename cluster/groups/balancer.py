@@ -2,10 +2,13 @@
 
     give up     a move to a node that has gone silent, or is being drained
     replace     a replica on a dead node, then one on a node that is being drained; one copy to each node at a time
-    even out    zones, then bytes, then leaders; only while nothing else moves and all nodes answer or are dead
+    split       the widest group, if there are fewer than the nodes call for; like the next one only while nothing
+                else moves and all nodes answer or are dead
+    even out    zones, then bytes, then leaders
 
 It comes to rest, because each step lowers one of these and raises none before it: replicas on dead or draining nodes,
-pairs of a group's replicas in one zone, the sum of the squares of the nodes' bytes, the same of the groups they lead.
+groups that are missing, pairs of a group's replicas in one zone, the sum of the squares of the nodes' bytes, the same
+of the groups they lead.
 """
 from __future__ import annotations
 
@@ -16,6 +19,7 @@ from typing import Literal, NamedTuple
 from msgspec.structs import replace
 
 from phantomdb.cluster.groups.map import Group, GroupMap
+from phantomdb.cluster.groups.placement import group_count
 from phantomdb.cluster.groups.view import Led, View, sharing
 from phantomdb.cluster.members import SERIAL_STEP, Members, node_of
 
@@ -23,7 +27,7 @@ GIVE_UP_S = 30.0                         # of silence, after which a move to tha
 TOLERANCE = 0.1                          # a move must leave its target so much emptier than its source was
 TREE_BYTES = 16 << 20                    # added for each tree: groups that are still small will grow alike
 STEPS_MAX = 1000                         # that are looked ahead; a cluster has at most 160 replicas
-Reason = Literal["given_up", "dead", "drain", "zones", "bytes", "leaders"]
+Reason = Literal["given_up", "dead", "drain", "split", "zones", "bytes", "leaders"]
 
 
 class Step(NamedTuple):
@@ -37,7 +41,7 @@ def next_step(known: GroupMap, view: View) -> Step | None:
     step = _give_up(known, view) or _replace(known, view)
     if step or known.is_paused or not is_calm(known, view):
         return step
-    return _even_replicas(known, view) or _even_leaders(known, view)
+    return _split(known, view) or _even_replicas(known, view) or _even_leaders(known, view)
 
 
 def is_calm(known: GroupMap, view: View) -> bool:
@@ -47,11 +51,18 @@ def is_calm(known: GroupMap, view: View) -> bool:
 
 
 def steps_ahead(known: GroupMap, view: View) -> Iterator[Step]:
-    """All that will follow the moves under way, if each succeeds and nothing else happens."""
+    """All that will follow the moves and the split under way, if each succeeds and nothing else happens."""
     for _ in range(STEPS_MAX):
-        known = replace(known, groups=tuple(replace(group, leaving=()) for group in known.groups))
-        view = view._replace(led={group.number: _as_mapped(group, view.led[group.number].bytes)
-                                  for group in known.groups if group.number in view.led})
+        sizes = {number: led.bytes for number, led in view.led.items()}
+        for group in known.groups:
+            if group.is_splitting and group.number in sizes:
+                known = known.with_halves(group, 0)
+                sizes[group.number] = sizes[group.number + group.trees // 2] = sizes[group.number] // 2
+            elif group.is_new and group.parent in sizes:
+                sizes[group.parent] = sizes[group.number] = sizes[group.parent] // 2
+        known = replace(known, groups=tuple(replace(group, leaving=(), is_new=False) for group in known.groups))
+        view = view._replace(led={group.number: _as_mapped(group, sizes[group.number])
+                                  for group in known.groups if group.number in sizes})
         if (step := next_step(known, view)) is None:
             return
         yield step
@@ -140,6 +151,17 @@ def _replace(known: GroupMap, view: View) -> Step | None:
                              for node in targets)
             if target not in copying:
                 return Step("drain" if is_alive else "dead", moved(known, view, group, replica, target))
+    return None
+
+
+def _split(known: GroupMap, view: View) -> Step | None:
+    """A replica that lags would miss the moment at which it can make the new group from its own files."""
+    if len(known.groups) >= group_count(len(view.usable(known))):
+        return None
+    widest = max(group.trees for group in known.groups)
+    for group in known.groups:
+        if group.trees == widest and view.sound(group).issuperset(group.replicas):
+            return Step("split", known.with_group(replace(group, is_splitting=True)))
     return None
 
 

@@ -18,6 +18,7 @@ from phantomdb.cluster.groups import balancer, placement, steering
 from phantomdb.cluster.groups.folders import Folders, Made
 from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
 from phantomdb.cluster.groups.reports import KNOWN_S, Reports
+from phantomdb.cluster.groups.splits import Splits
 from phantomdb.cluster.groups.stores import GroupStores, bytes_of
 from phantomdb.cluster.groups.view import Led, View
 from phantomdb.cluster.leader import ChangeRefused
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
 BUSY_S = 0.2                             # between turns while something is under way
+HURRY_S = 3.0                            # after a new map with a split, whose rows wait for each turn
 PAUSE_S = 0.02                           # at least, between two turns
 STAY_S = 3.0                             # a leader keeps a group so long: its predecessor may be about to stop
 log = logging.getLogger("phantomdb.cluster")
@@ -61,6 +63,8 @@ class Groups:
         self._root_changed_at = -inf                         # when this node began or stopped leading the root
         self._counted: dict[int, tuple[float, int, float]] = {}      # by group: (when, requests, their rate before)
         self._is_due, self._is_ending = threading.Event(), threading.Event()
+        self.splits = Splits(node, folders, self.reports, self._is_due.set)
+        self._hurry_until = -inf
         self._thread = threading.Thread(target=self._keep, name="phantomdb-groups", daemon=True)
         node.on_report = self._hear
         node.watch(self._leadership_changed)
@@ -96,6 +100,8 @@ class Groups:
                 with self._mutex:
                     if found.version > self.map.version:
                         self.map, self._stored = found, data
+                        if any(group.is_splitting or group.is_new for group in found.groups):
+                            self._hurry_until = time.monotonic() + HURRY_S
                 self._is_due.set()
         return self.map
 
@@ -143,7 +149,7 @@ class Groups:
             # The smallest replica has the least garbage, and stays the same when the leader changes.
             sizes = [report.bytes for voter in leader.members.voters
                      if voter in leader.current and (report := reports.of_replica(group, voter)) and report.bytes]
-            led[group] = Led(leader.members, leader.current, min(sizes, default=0))
+            led[group] = Led(leader.members, leader.current, min(sizes, default=0), leader.split)
         return View(silent_s, self._zones(), led)
 
     # ---- in the loop -----------------------------------------------------------------------------
@@ -185,7 +191,8 @@ class Groups:
             replica.group, raft.replica, False, raft.term, self._bytes.get(replica.group, 0), replica.requests, rate,
             differs=replica.group in self.undecided,
             members=raft.term_index.members_at(raft.committed) if replica.is_leading else None,
-            current=steering.current(raft), copying=replica.copying.progress)
+            current=steering.current(raft), copying=replica.copying.progress,
+            split=self.splits.reported(replica.group), is_split_held_up=self.splits.is_held_up(replica.group))
 
     # ---- the thread ------------------------------------------------------------------------------
 
@@ -194,6 +201,9 @@ class Groups:
             while not self._is_ending.wait(PAUSE_S if self._is_due.is_set() else 0):
                 self._is_due.clear()
                 is_busy = self._turn()
+                if time.monotonic() < self._hurry_until and (self._announced > self.map.version or any(
+                        group.is_splitting or group.is_new for group in self.map.groups)):
+                    self._is_due.set()
                 # In step with the heartbeats of quiet groups, so that an idle node wakes once for both.
                 self._is_due.wait(BUSY_S if is_busy else QUIET_S - time.monotonic() % QUIET_S)
         except BaseException as error:  # noqa: BLE001    nobody else would see it
@@ -206,6 +216,7 @@ class Groups:
             try:
                 self._hold(group)
                 self._steer(group)
+                self.splits.turn(known, group)
             except (ChangeRefused, LogFull, NotLeader, TimeoutError):        # the next turn tries again
                 pass
             except (OSError, PhantomError) as error:         # a full disk, say
@@ -223,7 +234,7 @@ class Groups:
                 self._mend(known)
         return (self._announced > known.version or (bool(known.groups) and known.phase == "founding")
                 or any(replica.raft.members.learners for replica in self.held())
-                or any(group.leaving for group in known.groups))
+                or any(group.leaving or group.is_splitting or group.is_new for group in known.groups))
 
     def _hold(self, group: Group) -> None:
         """Remove the replica that the group no longer has, and make the one that it should have here."""
@@ -243,14 +254,17 @@ class Groups:
             log.info("cluster", extra={"facts": {"node": self.node.number, "group": group.number, "is": "removed"}})
         wanted = max((number for number in group.replicas if node_of(number) == self.node.number), default=0)
         if wanted > (made.replica if made else 0):
-            self._make(group, Made(wanted, group.trees))
+            if not self.splits.must_wait(group, wanted):
+                self._make(group, Made(wanted, group.trees))
         elif made and wanted == made.replica:
             self._missing = self._missing | {group.number: made}
 
     def _make(self, group: Group, made: Made) -> None:
-        store = self._stores.open(self.folders.prepare(group.number, made.replica), create=True)
+        path = self.folders.prepare(group.number, made.replica)
+        is_founder = made.replica in group.founders and (not group.split_at or self.splits.copy(group, path))
+        store = self._stores.open(path, create=True)
         try:
-            if made.replica in group.founders:
+            if is_founder:
                 begin_group(StoreLog(store), *group.founders)
             self.folders.note(group.number, made)
         except BaseException:
@@ -287,7 +301,7 @@ class Groups:
         for group, store in stores.items():
             with suppress(PhantomError):                     # it is being replaced
                 self._bytes[group] = bytes_of(store)
-        self._stores.divide({store: self.folders.made[group].trees for group, store in stores.items() if group != ROOT},
+        self._stores.divide({store: self.splits.trees(group) for group, store in stores.items() if group != ROOT},
                             {store: self._bytes.get(group, 0) for group, store in stores.items()})
 
     def _mend(self, known: GroupMap) -> None:
@@ -296,11 +310,13 @@ class Groups:
         mended = placement.mended(
             known, members, lambda group, replica: raft.has_removed(node_of(replica)) or (group, replica) in lost,
             [*filter(view.answers, view.silent_s)], view.zones)
-        mended = replace(mended, draining=tuple(node for node in known.draining if not raft.has_removed(node)))
+        mended = replace(placement.with_splits(mended, view.led),
+                         draining=tuple(node for node in known.draining if not raft.has_removed(node)))
         if mended != known:
             self.change(mended)
         elif step := balancer.next_step(known, view):
             self.change(step.after)
             for group in {*step.after.groups} - {*known.groups}:
-                log.info("cluster", extra={"facts": {"group": group.number, "goes_to": [*map(node_of, group.replicas)],
-                                                     "leader": group.leader, "reason": step.reason}})
+                facts = {"is": "being split"} if step.reason == "split" else {
+                    "goes_to": [*map(node_of, group.replicas)], "leader": group.leader, "reason": step.reason}
+                log.info("cluster", extra={"facts": {"group": group.number, **facts}})

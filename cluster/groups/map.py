@@ -1,6 +1,7 @@
 """The map: which group owns which trees, and where its replicas should be. It is one row of the root, in JSON."""
 from __future__ import annotations
 
+from collections import Counter
 from functools import cached_property
 from typing import TYPE_CHECKING, Literal
 
@@ -31,6 +32,18 @@ class Group(Struct, frozen=True):
     founders: tuple[int, ...] = ()       # the replicas that begin with its first entry; all others begin empty
     leaving: tuple[int, ...] = ()        # former replicas, which stay until the group has committed their removal
     serial: int = 1                      # the highest of any replica that it has had
+    is_splitting: bool = False           # it is to give up the upper half of its trees
+    split_at: int = 0                    # the entry of its parent's log at which its own begins; 0: it has no parent
+    is_new: bool = False                 # it comes from a split, and has had no leader yet
+
+    @property
+    def parent(self) -> int:
+        """Groups are halved, so a number tells the group that it came from, and the trees that it began with."""
+        return self.number & self.number - 1
+
+    @property
+    def first_trees(self) -> range:
+        return range(self.number, 2 * self.number - self.parent)
 
     @property
     def nodes(self) -> tuple[int, ...]:
@@ -71,6 +84,16 @@ class GroupMap(Struct, frozen=True, dict=True):
     @cached_property
     def by_number(self) -> dict[int, Group]:
         return {group.number: group for group in self.groups}
+
+    def with_halves(self, group: Group, split_at: int) -> GroupMap:
+        """The new group begins on the nodes of its parent."""
+        half, led = group.trees // 2, Counter(other.leader for other in self.groups)
+        replicas = tuple(sorted(SERIAL_STEP + node_of(replica) for replica in group.replicas))
+        leader = min(map(node_of, replicas), key=lambda node: (node in self.draining, led[node], node))
+        halves = (replace(group, trees=half, is_splitting=False),
+                  Group(group.number + half, half, replicas, leader, replicas, split_at=split_at, is_new=True))
+        return replace(self, groups=tuple(one for other in self.groups
+                                          for one in (halves if other.number == group.number else (other,))))
 
     def with_group(self, changed: Group) -> GroupMap:
         return replace(self, groups=tuple(changed if group.number == changed.number else group

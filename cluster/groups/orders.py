@@ -48,6 +48,8 @@ def move(known: GroupMap, view: View, number: int, source: int, target: int) -> 
         raise InvalidArgument(f"node {target} holds group {number} already; phantomdb cluster transfer --group "
                               f"{number} lets it lead")
     _require_leader(view, group)
+    if group.is_splitting or group.is_new:
+        raise InvalidArgument(f"group {number} is being split: wait for that; see phantomdb cluster status")
     if not view.is_settled(group):
         raise InvalidArgument(f"group {number} is being moved already: wait for that; see phantomdb cluster status")
     if not view.can_move(group):

@@ -8,15 +8,20 @@ from msgspec.structs import replace
 
 from phantomdb.cluster.frames import TREES
 from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
-from phantomdb.cluster.groups.view import sharing
+from phantomdb.cluster.groups.view import Led, sharing
 from phantomdb.cluster.members import SERIAL_STEP, Members, node_of
 
 COPIES = (3, 5)
 
 
+def group_count(nodes: int) -> int:
+    """The fewest groups, all of one size, of which each node can lead one."""
+    return min(TREES, 1 << (nodes - 1).bit_length())
+
+
 def first_map(nodes: Sequence[int], copies: int) -> GroupMap:
-    """As many groups as the next power of two, dealt out in turn. The last nodes get the least."""
-    count = min(TREES, 1 << (len(nodes) - 1).bit_length())
+    """The groups are dealt out in turn. The last nodes get the least."""
+    count = group_count(len(nodes))
     places = [[nodes[(group * copies + copy) % len(nodes)] for copy in range(copies)] for group in range(count)]
     groups = []
     for index, (place, leader) in enumerate(zip(places, even_leaders(places, nodes), strict=True)):
@@ -77,6 +82,18 @@ def mended(before: GroupMap, members: Mapping[int, Members], is_lost: Callable[[
             led = Counter(other.leader for other in after.groups)
             group = replace(group, leader=min(map(node_of, group.replicas), key=lambda node: (led[node], node)))
         after = after.with_group(group)
+    return after
+
+
+def with_splits(before: GroupMap, led: Mapping[int, Led]) -> GroupMap:
+    """The map after the splits that groups have committed, and the elections of the groups that came from them."""
+    after = before
+    for number in before.by_number.keys() & led.keys():
+        if before.by_number[number].is_new:
+            after = after.with_group(replace(before.by_number[number], is_new=False))
+        split_at, trees = led[number].split or (0, TREES)
+        while trees < after.by_number[number].trees:
+            after = after.with_halves(after.by_number[number], split_at)
     return after
 
 

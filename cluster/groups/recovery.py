@@ -2,24 +2,28 @@
 
 The new replica has a number far above all earlier ones. So the map follows it once it leads (placement.py), and what is
 left of the old group is removed. It is made beside the old folder, which a crash therefore leaves as it was.
+
+A folder may be in the middle of a split: its map may lack a group that has been split off, and a group may be there
+only as trees of its parent.
 """
 from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import closing
 from typing import NamedTuple
 
 from phantomdb.cluster.frames import TREES
 from phantomdb.cluster.groups.folders import Folders, Made
-from phantomdb.cluster.groups.map import Group, serial_of
+from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
 from phantomdb.cluster.log import State
 from phantomdb.cluster.members import FORMAT_OF_GROUPS, SERIAL_STEP, Members, node_of
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.options import Options
 from phantomdb.core.storage.checkpoint import copy_file, link_or_copy
 from phantomdb.core.storage.file_names import LOCK, is_ours, numbered
+from phantomdb.core.storage.spread.splits import copy_trees, is_unchanged, last_split
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.store_files import as_file_system
 
@@ -33,6 +37,8 @@ class Found(NamedTuple):
     entry: int
     path: str
     members: Members
+    trees: int                           # that it has kept
+    in_files: int                        # trees, from its first on: also those that it has not dropped yet
 
 
 def found_in(folders: Iterable[Folders]) -> dict[int, Found]:
@@ -43,10 +49,31 @@ def found_in(folders: Iterable[Folders]) -> dict[int, Found]:
             with closing(_opened(path := own.path(group, made.replica))) as store:
                 log = StoreLog(store)
                 section = log.sections()[-1]
-                found = Found(section.term, log.last, path, section.members)
+                found = Found(section.term, log.last, path, section.members, *_trees(store, group, made))
             if found.members.voters and (group not in newest or found[:2] > newest[group][:2]):
                 newest[group] = found
     return newest
+
+
+def _trees(store: LocalStore, group: int, made: Made) -> tuple[int, int]:
+    if (split := last_split(store, group)) is None:
+        return made.trees, made.trees
+    kept, upper = min(made.trees, split.trees), range(group + split.trees, group + 2 * split.trees)
+    return kept, 2 * split.trees if is_unchanged(store.tree, upper, split.stamp) else split.trees
+
+
+def with_splits(known: GroupMap, found: Mapping[int, Found]) -> GroupMap:
+    """The map with the splits that these replicas have made."""
+    for number in sorted(found):
+        while number in known.by_number and found[number].trees < known.by_number[number].trees:
+            known = known.with_halves(known.by_number[number], 0)
+    return known
+
+
+def holder_of(group: Group, found: Mapping[int, Found]) -> int | None:
+    """The group whose replica has this one's trees: itself, or one from which it was split off."""
+    return max((number for number, one in found.items() if number <= group.number < number + one.in_files),
+               default=None)
 
 
 def has_majority(group: Group, found: Found | None, lost: Collection[int]) -> bool:
@@ -54,14 +81,19 @@ def has_majority(group: Group, found: Found | None, lost: Collection[int]) -> bo
     return members.has_majority({replica for replica in members.voting if node_of(replica) not in lost})
 
 
-def take_over(folders: Folders, node: int, group: Group, found: Found | None) -> None:
-    """Make the group's only replica from `found`, or without any rows."""
+def take_over(folders: Folders, node: int, group: Group, found: Found | None, *, is_parent: bool = False) -> None:
+    """Make the group's only replica from `found`, or without any rows. `is_parent`: that is of another group, which has
+    been taken over."""
     before = folders.made.get(group.number)
     serial = max(group.serial, serial_of(found.members.newest_id) if found else 0,
                  serial_of(before.replica) if before else 0)
     replica = (serial + SERIAL_GAP) * SERIAL_STEP + node
     path = folders.prepare(group.number, replica)
-    if found is not None:
+    if found is not None and is_parent:
+        with closing(_opened(found.path)) as parent:
+            StoreLog(parent).commit(found.entry)
+            copy_trees(parent, path, range(group.number, group.number + group.trees), found.entry & ~1)
+    elif found is not None:
         _copy(found.path, path)
     with closing(_opened(path, create=found is None)) as store:
         log = StoreLog(store)

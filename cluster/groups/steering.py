@@ -48,6 +48,12 @@ def change_members(group: Group, raft: Raft, now: float) -> None:
         raft.change(tuple(sorted(group.replicas)), (), now)
 
 
+def campaign_first(raft: Raft, _now: float) -> None:
+    """For a new group, which need not wait for a lease to end: whoever has voted in the first term will not again."""
+    if not raft.term:
+        raft.campaign("it is to lead the new group")
+
+
 def hand_over(group: Group, raft: Raft, now: float) -> bool:
     """To the node that should lead, if that can take over at once. Return whether it has begun."""
     for replica in raft.members.voters:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from phantomdb.cluster.frames import TREES
+from phantomdb.core._ext.spread.state import keep_versions
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.options import STORED, Options
 from phantomdb.core.storage import limits
@@ -59,6 +60,7 @@ class GroupStores:
         except CorruptionError as error:
             raise CorruptionError(f"{error}. Other nodes have this group: remove the folder {path}, and this node gets "
                                   "a new copy") from None
+        keep_versions(store.engine, 1)                       # until the node hears of the cluster's oldest snapshot
         store.control.set_budgets(options.block_cache_bytes // 64, limits.MIN_MEMTABLE_BYTES, 0, root.transaction_bytes)
         return store
 

@@ -14,6 +14,7 @@ class Led(NamedTuple):
     members: Members                     # the committed ones
     current: tuple[int, ...]             # the replicas that take new entries
     bytes: int
+    split: tuple[int, int] | None = None             # its last: the entry, and the trees that it has kept
 
 
 class View(NamedTuple):
@@ -33,10 +34,10 @@ class View(NamedTuple):
         return sorted(node for node in self.silent_s if self.answers(node) and node not in known.draining)
 
     def is_settled(self, group: Group) -> bool:
-        """Whether it has a leader, and the members that the map names."""
+        """Whether it has a leader, and the members that the map names, and has no part in a split."""
         led = self.led.get(group.number)
-        return led is not None and not group.leaving and {*led.members.voters} == {*group.replicas} == {
-            *led.members.all}
+        return led is not None and not (group.leaving or group.is_splitting or group.is_new) and {
+            *led.members.voters} == {*group.replicas} == {*led.members.all}
 
     def sound(self, group: Group) -> set[int]:
         """Its replicas that answer and keep up."""

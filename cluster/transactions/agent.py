@@ -12,6 +12,7 @@ from phantomdb.cluster.transactions.leadership import Leaderships
 from phantomdb.cluster.transactions.recovery import Recovery
 from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.cluster.transactions.serving import Serving
+from phantomdb.cluster.transactions.splitting import Splitting
 from phantomdb.cluster.transactions.sweeping import Sweeping
 from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.cluster.transactions.ticks import Ticks
@@ -35,6 +36,7 @@ class Agent:
         self.recovery = Recovery(tasks, requests, leaders, serving)
         self.horizons = Horizons(host, tasks, requests, leaders, leaderships, ticks)
         self.sweeping = Sweeping(host, tasks, leaders, serving, self.horizons)
+        self.splitting = Splitting(host, tasks, leaderships, serving)
         self.watching = Watching(host, tasks, requests, leaders, leaderships, ticks)
 
     def tick(self, there: set[int]) -> None:

@@ -125,9 +125,11 @@ class Coordinator:
             self._open.discard(attempt.name)                 # the prepared groups go on asking the anchor
             raise
         except PhantomError as error:
-            self._finish(attempt, ABORTED)
+            aborts = self._finish(attempt, ABORTED)
             if isinstance(error, RetryableConflict | Moved):
                 await self._refresh()
+            if isinstance(error, Moved):                     # or the next attempt would conflict with this one
+                await _all(aborts)
             raise
         finishes = self._finish(attempt, outcome)
         try:
@@ -135,9 +137,8 @@ class Coordinator:
             self._ticks.advance(outcome.ts)
         except NotLeader:
             self._ticks.is_behind = True
-        for finish in finishes if attempt.is_large else ():  # or the program's next write would find its claims
-            with suppress(PhantomError):
-                await finish
+        if attempt.is_large:                                 # or the program's next write would find its claims
+            await _all(finishes)
         return outcome.ts
 
     async def _refresh(self) -> None:
@@ -201,6 +202,12 @@ class Coordinator:
         for finish in finishes:
             finish.then(report)
         return finishes
+
+
+async def _all(finishes: list[Future[bool]]) -> None:
+    for finish in finishes:
+        with suppress(PhantomError):
+            await finish
 
 
 def _anchor_of(work: Work) -> int:

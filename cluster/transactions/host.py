@@ -42,7 +42,7 @@ class Host(Protocol):
         """Those that hold a replica of the group."""
 
     def trees(self, group: int) -> int:
-        """How many trees this node's replica of the group has."""
+        """How many trees this node's replica of the group began with; splits may have left it fewer."""
 
     def leader(self, group: int) -> int:
         """The node that probably leads the group; 0: none is known."""

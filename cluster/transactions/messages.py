@@ -119,6 +119,11 @@ class Resolved(_Message, frozen=True):
     is_certain: bool                 # False: it is so old that its commit may have been swept away
 
 
+class Trees(_Message, frozen=True):
+    group: int
+    count: Number                    # as the asker's map has it
+
+
 class Open(_Message, frozen=True):
     """Transactions of one coordinator; the answer has those that it still works on."""
 
@@ -139,6 +144,6 @@ PREPARE = Method("prepare", Prepare, Stamp, timeout_s=COMMIT_S)
 COMMIT = Method("commit", Commit, Stamp, timeout_s=COMMIT_S)
 FINISH = Method("finish", Finish, bool, timeout_s=COMMIT_S, is_repeatable=True)
 RESOLVE = Method("resolve", Resolve, Resolved, is_repeatable=True)
-PREPARED = Method("prepared", int, list[Name], is_repeatable=True)           # (the group)
+PREPARED = Method("prepared", Trees, list[Name], is_repeatable=True)
 OPEN = Method("open", Open, Open, timeout_s=HELD_UP_S)
 HORIZON = Method("horizon", int, Horizon, is_repeatable=True)                # (the node's oldest snapshot)

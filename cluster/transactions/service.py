@@ -12,6 +12,7 @@ from math import inf
 from typing import Any, TypeVar
 
 from phantomdb.cluster.groups.keeper import Groups
+from phantomdb.cluster.groups.map import Group
 from phantomdb.cluster.members import FORMAT_OF_GROUPS
 from phantomdb.cluster.replica import LocalReplica
 from phantomdb.cluster.transactions.agent import Agent
@@ -90,6 +91,7 @@ class Transactions:
         self._loop = 0                                       # its thread
         node.log.before_leading = self.agent.clock.before_leading
         node.attach(self)
+        groups.splits.take_step = self._take_split_step
 
     def close(self) -> None:
         self._is_closed = True
@@ -97,6 +99,14 @@ class Transactions:
         while self._submitted:
             self._submitted.popleft()[0].close()
         self.agent.tasks.close()
+
+    def _take_split_step(self, group: Group, is_last: bool, done: Callable[[], object]) -> None:
+        async def step() -> None:
+            splitting = self.agent.splitting
+            if await (splitting.hand_over if is_last else splitting.split)(group.number, group.trees):
+                done()
+
+        self.submit(step())
 
     # ---- for any thread --------------------------------------------------------------------------
 

@@ -25,6 +25,7 @@ from phantomdb.cluster.transactions.messages import (
     Settled,
     Stamp,
     Tick,
+    Trees,
     snapshot_of,
 )
 from phantomdb.cluster.transactions.requests import Later, Requests, report
@@ -33,13 +34,14 @@ from phantomdb.cluster.transactions.ticks import Ticks
 from phantomdb.core.errors import DatabaseClosed, GroupUnavailable, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.storage.spread.messages import HAS_CLAIMS, decode_part
 from phantomdb.core.storage.spread.participant import OUTCOMES, Participant
-from phantomdb.core.storage.spread.router import ALL_TREES, ClaimsLost, MustWait, NeedsTick, TreesMoved
+from phantomdb.core.storage.spread.router import ALL_TREES, TREE_COUNT, ClaimsLost, MustWait, NeedsTick, TreesMoved
 
 T = TypeVar("T")
 SWEPT_KEY = OUTCOMES                 # outcomes of transactions with a snapshot below its value may be gone
 WAIT_S = 2.0                         # for a prepared transaction; then the coordinator is told to ask again
 FINISH_S = 0.1                       # how long a conflict may turn out to be only a finish that is on its way
 RETRY_S = 0.05
+MAP_S = 0.02                         # between two looks at the map
 LOST = "the transaction's locks were lost with a node of the cluster, and nothing of it was applied; run it again"
 
 
@@ -102,11 +104,19 @@ class Serving:
                 if not await self._tasks.within(deadline - self._host.now(), change) or self._host.now() > deadline:
                     raise _still_waiting(leadership) from None
             except TreesMoved:
+                await self._await_map(leadership)
                 raise Moved from None
             except ClaimsLost:
                 raise RetryableConflict(LOST) from None
             except DatabaseClosed:
                 raise NotLeader from None
+
+    async def _await_map(self, leadership: Leadership) -> None:
+        """Until the map names the group that has the next trees, a coordinator would only ask here again."""
+        deadline = self._host.now() + WAIT_S
+        while (leadership.ready.value.trees.bit_length() not in (*self._host.groups(), TREE_COUNT)
+               and self._host.now() < deadline and not leadership.is_over):
+            await self._tasks.sleep(MAP_S)
 
     async def _validated(self, leadership: Leadership, name: bytes, step: Callable[[bool], int]) -> int:
         """attempt() for a prepare or commit. A program must not conflict with its own last transaction, which it was
@@ -134,9 +144,11 @@ class Serving:
         await leadership.confirm()
         return await self.attempt(leadership, partial(participant.read, read.request))
 
-    async def _prepared(self, _node: int, group: int) -> list[bytes]:
-        leadership, participant = await self.leading(group)
+    async def _prepared(self, _node: int, asked: Trees) -> list[bytes]:
+        leadership, participant = await self.leading(asked.group)
         await leadership.confirm()
+        if asked.count > participant.tree_count:             # the asker does not know all groups
+            raise Moved
         names = list(participant.prepared)
         await leadership.committed(participant.last)         # a finish that is taken back would prepare one again
         return names

@@ -9,14 +9,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
-from itertools import islice
+from itertools import islice, pairwise
 
+from phantomdb.cluster.frames import TREES
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions import messages
 from phantomdb.cluster.transactions.horizon import Horizons
 from phantomdb.cluster.transactions.host import Host
 from phantomdb.cluster.transactions.leaders import Leaders
 from phantomdb.cluster.transactions.leadership import Leadership
+from phantomdb.cluster.transactions.messages import Trees
 from phantomdb.cluster.transactions.requests import report
 from phantomdb.cluster.transactions.serving import SWEPT_KEY, Serving
 from phantomdb.cluster.transactions.tasks import Tasks
@@ -58,8 +60,9 @@ class Sweeping:
     async def sweep(self, leadership: Leadership, oldest: int) -> None:
         participant = leadership.ready.value
         last = participant.last                              # what is decided by now was prepared before
-        answers = [self._tasks.start(self._leaders.ask(group, messages.PREPARED, group))
-                   for group in (ROOT, *self._host.groups())]
+        asked = [Trees(ROOT, 0), *(Trees(group, following - group)
+                                   for group, following in pairwise([*sorted(self._host.groups()), TREES]))]
+        answers = [self._tasks.start(self._leaders.ask(one.group, messages.PREPARED, one)) for one in asked]
         needed = {name for answer in answers for name in await answer}
         unneeded = (OUTCOMES + name for name, commit_ts in _outcomes(participant, oldest)
                     if commit_ts <= last and name not in needed)

@@ -342,6 +342,17 @@ class Background:
                 except CompactionCancelled:
                     raise DatabaseClosed from None
 
+    def drop(self, partitions: range) -> None:
+        """Removes all that these partitions have, unless some of it is being compacted. A copy of the tables has them
+        whole, or shows by `flushed_ts` that they have changed."""
+        with self.cut(), self.store.mutex:
+            tables = [table for table in self.store.tree.tables() if table.partition in partitions]
+            if self._busy.isdisjoint(table.number for table in tables):
+                moment = max(self.store.tree.flushed_ts)
+                self.store.change(removed=tables, flushed_ts=[(partition, moment) for partition in partitions])
+        self.store.drop_unused()
+        self.set_pressure()
+
     def is_free(self, partition: int, smallest: bytes, largest: bytes) -> bool:
         """Whether no running compaction creates tables that may overlap the range; requires store.mutex."""
         busy = [table for levels in self.store.tree.partitions[partition] for table in levels

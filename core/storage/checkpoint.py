@@ -12,6 +12,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import replace
@@ -24,15 +25,18 @@ from phantomdb.core.storage.manifest import Manifest, format_of, write_format
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.tree import Tree
 
 COPY_BYTES = 1 << 20                 # copied at a time
 # The file system cannot link to another device, cannot link at all, or allows no more links to this file.
 NO_LINK = {errno.EXDEV, errno.EPERM, errno.EOPNOTSUPP, errno.EMLINK}
 
 
-def checkpoint(store: LocalStore, path: str | os.PathLike[str], since: str | os.PathLike[str] | None = None) -> None:
+def checkpoint(store: LocalStore, path: str | os.PathLike[str], since: str | os.PathLike[str] | None = None,
+               part: Callable[[Tree], Tree] | None = None) -> None:
     """Creates a database at `path`, which must not exist or must be an empty folder, with everything committed before
-    the call. Commits continue meanwhile. `since`: an earlier copy, with which this one shares files."""
+    the call. Commits continue meanwhile. `since`: an earlier copy, with which this one shares files. `part` makes
+    the copy's tree from the whole, and says where its log begins."""
     files, target = store.file_system, os.path.abspath(os.fspath(path))
     with store.use():
         if files.exists(target) and files.list_dir(target):
@@ -40,7 +44,8 @@ def checkpoint(store: LocalStore, path: str | os.PathLike[str], since: str | os.
         files.make_dir(target)
         files.sync_dir(os.path.dirname(target))
         try:
-            with store.pinned(flushed=True) as tree:
+            with store.pinned(flushed=True) as whole:
+                tree = whole if part is None else part(whole)
                 store.control.roll_value_file()                  # later values go to files that the copy does not share
                 alive = tuple(file for file in tree.value_files if file.garbage_bytes < file.total_bytes)
                 for name in [*(table_name(table.number) for table in tree.tables()),
@@ -51,7 +56,7 @@ def checkpoint(store: LocalStore, path: str | os.PathLike[str], since: str | os.
                     if _is_real(files) and os.path.islink(source):   # as the files of a read-only store are
                         source = os.path.realpath(source)
                     link_or_copy(files, source, os.path.join(target, name), earlier)
-                if store.replica is not None:
+                if store.replica is not None and part is None:
                     from phantomdb.core.storage.replication import copied
                     tree = copied(store, tree)
                     store.follow_options()

@@ -89,6 +89,8 @@ def _print_groups(spread: dict[str, Any], members: list[int]) -> None:
                    f"Node {node} is drained, and can be removed.")
     for one in balance["moves"]:
         typer.echo(f"Moving {_move_text(one)}.")
+    for one in balance["splits"]:
+        typer.echo(f"Splitting {_split_text(one)}.")
     for reason in balance["waits"]:
         typer.echo(f"Held up: {reason}.")
     if balance["is_paused"]:
@@ -100,6 +102,11 @@ def _move_text(move: dict[str, Any]) -> str:
 
     return (f"group {move['group']}" + (f" from node {move['source']}" if move["source"] else "")
             + (f" to node {move['target']}, {size(move['copied'])} of {size(move['bytes'])}" if move["target"] else ""))
+
+
+def _split_text(split: dict[str, Any]) -> str:
+    return (f"group {split['group']} into {split['group']} and {split['new_group']}"
+            + (", which elects its leader" if split["step"] == "electing" else ""))
 
 
 def _spread_verdict(spread: dict[str, Any]) -> str:
@@ -210,13 +217,13 @@ def move(
 def balance(
     url: Url,
     pause: Annotated[bool | None, typer.Option(
-        "--pause/--resume", help="Stop evening out, or go on. Drains and repairs never pause.", show_default=False)
-    ] = None,
+        "--pause/--resume", help="Stop splitting and evening out, or go on. Drains and repairs never pause.",
+        show_default=False)] = None,
     replace_after_s: Annotated[float | None, typer.Option(
         metavar="SECONDS", help="How long a node may be silent before its replicas are made anew on others.  "
         "[at first: 300]", show_default=False)] = None,
 ) -> None:
-    """Wait until the groups' bytes and leaders have evened out, as they do by themselves; or change how they do."""
+    """Wait until groups have split and their bytes and leaders have evened out by themselves; or change that."""
     _ask(url, "balance", pause, replace_after_s)
     if pause is None and replace_after_s is None:
         found = _follow(url, lambda spread: spread["balance"]["steps"] or not spread["balance"]["is_at_rest"])
@@ -256,7 +263,8 @@ def _follow(url: str, left: Callable[[dict[str, Any]], int]) -> dict[str, Any]:
             if not spread or not (steps := left(spread)):
                 break
             most = max(most, steps)
-            report("; ".join(map(_move_text, spread["balance"]["moves"][:2])) or "waiting", most - steps, most)
+            texts = [*map(_move_text, spread["balance"]["moves"]), *map(_split_text, spread["balance"]["splits"])]
+            report("; ".join(texts[:2]) or "waiting", most - steps, most)
             for reason in spread["balance"]["waits"]:
                 if reason not in told:
                     told.add(reason)

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from phantomdb.cluster.groups import balancer, orders, steering
 from phantomdb.cluster.groups.map import Group, GroupMap
-from phantomdb.cluster.groups.placement import first_map, mended
+from phantomdb.cluster.groups.placement import first_map, group_count, mended, with_splits
 from phantomdb.cluster.groups.view import Led, View
 from phantomdb.cluster.members import Members, node_of
 from phantomdb.core.errors import InvalidArgument
@@ -39,6 +39,7 @@ class World:
         self.bytes = dict.fromkeys(self.members, 0)
         self._known_at = dict.fromkeys(self.members, 0)      # the newest map that each group has seen
         self._reported: dict[int, Led] = {}
+        self._splits: dict[int, tuple[int, int]] = {}        # the last that each group has committed
         self.reasons: Counter[str] = Counter()
         self.turn(is_prompt=True)
 
@@ -74,22 +75,42 @@ class World:
             if is_prompt or self.random.random() < 0.6:
                 noise = self.random.uniform(0.98, 1.02)
                 self._reported[number] = Led(self.members[number], (*self.sound(number),),
-                                             int(self.bytes[number] * noise))
+                                             int(self.bytes[number] * noise), self._splits.get(number))
         after = mended(self.map, {number: led.members for number, led in self._reported.items()},
                        lambda _, replica: node_of(replica) not in self.silent_s,
                        [*filter(self.view.answers, self.silent_s)], self.zones)
+        after = with_splits(after, self._reported)
         if after == self.map and (step := balancer.next_step(self.map, self.view)):
             after = step.after
             self.reasons[step.reason] += 1
         if after != self.map:
             self.maps.append(after)
         for group in after.groups:
+            if group.number not in self.members:
+                self._found(group)
             assert len({*map(node_of, group.replicas)}) == len(group.replicas) <= after.copies, group
             assert group.leader in map(node_of, group.replicas), group
 
+    def _found(self, group: Group) -> None:
+        """A founder that is down misses the split, and gets a copy later."""
+        number, nodes = group.number, {*map(node_of, self.has_data[group.parent])}
+        assert self._splits[group.parent] == (group.split_at, group.trees) and group.first_trees == range(
+            number, number + group.trees), "a tree has two owners, or none"
+        self.members[number] = members = Members(group.founders, newest_id=max(group.founders))
+        self.has_data[number] = {replica for replica in group.founders if node_of(replica) in nodes}
+        assert members.has_majority(self.has_data[number]), "a new group lacks its majority"
+        for replica in group.founders:
+            if self.silent_s.get(node_of(replica)) and members.has_majority(self.has_data[number] - {replica}):
+                self.has_data[number].discard(replica)
+        self.bytes[number] = self.bytes[group.parent] = self.bytes[group.parent] // 2
+        self._known_at[number] = len(self.maps) - 1
+
     def _steer(self, group: Group) -> None:
         number, before = group.number, self.members[group.number]
-        self.has_data[number] |= {replica for replica in before.learners
+        if group.is_splitting and self._splits.get(number, (0, group.trees))[1] == group.trees and (
+                self.random.random() < 0.5):
+            self._splits[number] = len(self.maps), group.trees // 2
+        self.has_data[number] |= {replica for replica in before.all
                                   if self.silent_s.get(node_of(replica)) == 0 and self.random.random() < 0.5}
         sound = self.sound(number)
 
@@ -169,6 +190,7 @@ def simulate(seed: int) -> Counter[str]:
     world.rest()
     usable = world.view.usable(world.map)
     assert balancer.is_calm(world.map, world.view) and {*world.held()} <= {*usable}
+    assert len(world.map.groups) >= group_count(len(usable))
     for group in world.map.groups:
         assert len(world.sound(group.number)) == copies
         assert not zones or len(world.zones_of(group)) == min(copies, len({world.zones[node] for node in usable}))
@@ -177,7 +199,7 @@ def simulate(seed: int) -> Counter[str]:
 
 def test_it_comes_to_rest_and_takes_no_majority() -> None:
     reasons = sum(map(simulate, range(8)), Counter())
-    assert {*reasons} == {"given_up", "dead", "drain", "zones", "bytes", "leaders"}
+    assert {*reasons} == {"given_up", "dead", "drain", "split", "zones", "bytes", "leaders"}
 
 
 @pytest.mark.long
@@ -198,7 +220,7 @@ def test_the_simulation_finds_faults(monkeypatch: pytest.MonkeyPatch, name: str,
         world.rest()
 
 
-@pytest.mark.parametrize(("before", "after"), [(3, 4), (3, 5), (5, 9), (9, 16), (17, 30)])
+@pytest.mark.parametrize(("before", "after"), [(3, 4), (3, 5), (5, 9), (9, 16), (17, 30), (3, 30)])
 def test_nodes_that_join_take_their_share_and_give_it_back(before: int, after: int) -> None:
     world = World(0, before)
     assert not world.reasons, "a first map is even"
@@ -207,6 +229,7 @@ def test_nodes_that_join_take_their_share_and_give_it_back(before: int, after: i
     foretold = len([*balancer.steps_ahead(world.map, world.view)])
     world.rest()
     assert foretold == world.reasons.total()
+    assert {group.trees for group in world.map.groups} == {32 // group_count(after)}
     assert world.reasons["bytes"] <= sum(world.held()[node] for node in range(before + 1, after + 1)), "no detours"
     for nodes in ([*range(1, after + 1)], [*range(1, before + 1)]):
         for node in {*world.silent_s} - {*nodes}:
@@ -214,6 +237,22 @@ def test_nodes_that_join_take_their_share_and_give_it_back(before: int, after: i
         world.rest()
         assert {*world.held()} == {*nodes} and spread_of(world.held(), nodes) <= 1
         assert spread_of(Counter(group.leader for group in world.map.groups), nodes) <= 1
+
+
+def test_a_split_waits_for_all_replicas_and_for_a_pause_and_no_move_meets_it() -> None:
+    world = World(0, 4)
+    world.order("balance", True, None)
+    world.join()
+    world.rest()
+    assert not world.reasons
+    world.order("balance", False, None)
+    view = world.view
+    lagging = view._replace(led={number: led._replace(current=led.current[:2]) for number, led in view.led.items()})
+    assert balancer.next_step(world.map, view).reason == "split"
+    assert (step := balancer.next_step(world.map, lagging)) is None or step.reason == "leaders"
+    world.maps.append(balancer.next_step(world.map, view).after)
+    with pytest.raises(InvalidArgument, match="group 0 is being split"):
+        world.order("move", 0, 1, 5)
 
 
 def test_the_nodes_of_a_large_group_get_fewer_others() -> None:

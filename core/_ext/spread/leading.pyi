@@ -9,9 +9,10 @@ from phantomdb.core._ext.storage.engine import Engine
 @final
 class Checks:
     """What a transaction has read and written in one group, and how that is validated. `holder`: its number if it has
-    claims here, which leave nothing to validate."""
+    claims here, which leave nothing to validate. `trees`: a bit for each that it touches."""
 
-    def __new__(cls, since: int, reads: bytes, writes: bytes, validates_writes: bool, holder: int = 0) -> Self: ...
+    def __new__(cls, since: int, reads: bytes, writes: bytes, validates_writes: bool, holder: int = 0, trees: int = 0
+                ) -> Self: ...
 
 @final
 class Holding:
@@ -36,6 +37,9 @@ class LeadingEngine:
     @property
     def last(self) -> int:
         """The stamp of the newest entry, which may lack its majority."""
+    def close(self, trees: int, to_range_deletes: bool, if_unclaimed: bool = False) -> None:
+        """From now on, parts that touch these trees or delete ranges get MustWait, and all others pass. With
+        `if_unclaimed` it raises MustWait itself while any transaction is prepared or has claims here."""
     def close_past(self, reads: bytes, snapshot: int) -> None:
         """Makes sure that these keys and ranges get no more versions at or below `snapshot`. MustWait: they may."""
     def get(self, keys: bytes, snapshot: int, may_block: bool) -> bytes:

@@ -38,6 +38,7 @@ from .batches cimport add_operation, add_reads, next_operation, take_bytes
 cdef uint64_t PREPARED = <uint64_t> 1 << 63             # the number of all prepared transactions in their claims
 cdef uint64_t NEWEST = <uint64_t> -2
 cdef size_t NO_LIMIT = <size_t> 1 << 40
+cdef uint64_t RANGE_DELETES = <uint64_t> 1 << TREE_COUNT    # beside the bits of the trees
 
 
 cdef inline int checked(int status) except -1:
@@ -86,23 +87,27 @@ cdef void unlist_claims(Engine engine, Claims *claims) noexcept nogil:
 @cython.final
 cdef class Checks:
     """What a transaction has read and written in one group, and how that is validated. `holder`: its number if it has
-    claims here, which leave nothing to validate."""
+    claims here, which leave nothing to validate. `trees`: a bit for each that it touches."""
     cdef Validation validation
     cdef bytes writes
     cdef const char *data
     cdef size_t size
     cdef uint64_t holder
+    cdef uint64_t touched            # its trees, and RANGE_DELETES
     cdef bint depends                # on its snapshot
 
     def __cinit__(self, uint64_t since, bytes reads not None, bytes writes not None, bint validates_writes,
-                  uint64_t holder=0):
+                  uint64_t holder=0, uint32_t trees=0):
         cdef const char *p = writes
         cdef const char *end = p + len(writes)
         cdef Operation operation
         cdef size_t index
         self.writes, self.data, self.size, self.holder = writes, writes, len(writes), holder
+        self.touched = trees
         while p != end:
             p = next_operation(p, end, &operation)
+            if operation.kind == KIND_RANGE_DELETE:
+                self.touched |= RANGE_DELETES
         self.validation.since, self.validation.written_keys = since, validates_writes
         self.depends = len(reads) != 0 or validates_writes
         self.validation.reads = read_set_new(NO_LIMIT, NO_LIMIT)
@@ -202,6 +207,7 @@ cdef class LeadingEngine:
     cdef Engine engine
     cdef Spread *spread
     cdef uint64_t term
+    cdef uint64_t closed             # what no entry or claim may touch, as Checks.touched; under the commit lock
 
     def __cinit__(self, Engine engine not None, int lane, *, bint leads=True):
         self.engine, self.spread = engine, <Spread *> engine.spread
@@ -241,6 +247,20 @@ cdef class LeadingEngine:
     def last(self):
         """The stamp of the newest entry, which may lack its majority."""
         return load_u64(&self.engine.last_ts)
+
+    # ---------------------------------------------------------------- splits
+
+    def close(self, uint32_t trees, bint to_range_deletes, bint if_unclaimed=False):
+        """From now on, parts that touch these trees or delete ranges get MustWait, and all others pass. With
+        `if_unclaimed` it raises MustWait itself while any transaction is prepared or has claims here."""
+        cdef int status = 0
+        lock(self.engine)
+        if if_unclaimed and self.engine.claims != NULL:
+            status = MUST_WAIT
+        else:
+            self.closed = trees | (RANGE_DELETES if to_range_deletes else 0)
+        mutex_unlock(&self.engine.commit_mutex)
+        checked(status)
 
     # ---------------------------------------------------------------- reading
 
@@ -402,7 +422,7 @@ cdef class LeadingEngine:
         cdef uint64_t holder = <uint64_t> NO_OFFSET
         cdef int status
         lock(engine)
-        status = engine.check_term(self.term)
+        status = engine.check_term(self.term) or (MUST_WAIT if checks.touched & self.closed else 0)
         if status == 0:
             own = checks.validation.own = find_claims(engine, checks.holder) or spare
             status = CLAIMS_LOST if own == NULL else require_unchanged(
@@ -490,6 +510,8 @@ cdef class LeadingEngine:
         status = engine._ready_locked(step.payload, step.size, &of_term, step.may_block)
         if status < 0:
             return status
+        if checks is not None and checks.touched & self.closed:
+            return MUST_WAIT
         self.spread.floor_ts = max(self.spread.floor_ts, (step.above | 1) + 1)
         step.stamp = next_stamp(self.spread, engine.last_ts)
         if step.stamp == 0:

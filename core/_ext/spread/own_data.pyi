@@ -2,8 +2,8 @@
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.scan import Scan
 
-def own_rows(engine: Engine, prefix: int, start: bytes, snapshot: int) -> Scan:
-    """(key, value) of a keyspace from `start` on, at a snapshot that the caller keeps open."""
+def own_rows(engine: Engine, prefix: int, start: bytes, snapshot: int, partitions: range | None = None) -> Scan:
+    """(key, value) of a keyspace from `start` on, at a snapshot that the caller keeps open; None: in all partitions."""
 
 def logged_changes(engine: Engine, prefix: int, after: int, until: int, last: int, place: tuple[int, int],
                    page_bytes: int, batch_bytes_max: int,

@@ -18,10 +18,14 @@ cdef enum:
     CHANGE_BYTES = 300               # approximate memory of a change, besides its key and value
 
 
-def own_rows(Engine engine not None, uint8_t prefix, bytes start not None, uint64_t snapshot):
-    """(key, value) of a keyspace from `start` on, at a snapshot that the caller keeps open."""
-    return open_local_scan(engine, bytes((prefix,)) + start, bytes((prefix + 1,)), False, snapshot, 0,
-                           engine.partition_count, False)
+def own_rows(Engine engine not None, uint8_t prefix, bytes start not None, uint64_t snapshot, partitions=None):
+    """(key, value) of a keyspace from `start` on, at a snapshot that the caller keeps open; None: in all partitions."""
+    if partitions is None:
+        partitions = range(engine.partition_count)
+    if not 0 <= partitions.start < partitions.stop <= engine.partition_count:
+        raise ValueError("the store has no such partitions")
+    return open_local_scan(engine, bytes((prefix,)) + start, bytes((prefix + 1,)), False, snapshot, partitions.start,
+                           len(partitions), False)
 
 
 cdef bint is_late(const Operation *operation) noexcept nogil:

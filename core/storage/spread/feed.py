@@ -179,11 +179,12 @@ class SpreadFeed:
 
 
 def _merged(parts: list[list[Write]]) -> list[Write]:
-    """One commit from its parts. Each part has its range deletes, so they come once, and before all that they spare."""
+    """One commit from its parts. Each part has its range deletes, so they come once, and before all that they spare.
+    What was written before a split may come from both halves."""
     if len(parts) == 1:
         return parts[0]
     ranges: dict[Write, None] = {}
-    writes: list[Write] = []
+    writes: dict[bytes, Write] = {}
     for part in parts:
         spared: list[Write] = []
         for write in part:
@@ -193,5 +194,5 @@ def _merged(parts: list[list[Write]]) -> list[Write]:
             else:
                 ranges[write] = None
                 spared = [earlier for earlier in spared if not start <= earlier[0] < stop]
-        writes += spared
-    return [*ranges, *writes]
+        writes.update([(write[0], write) for write in spared])
+    return [*ranges, *writes.values()]

@@ -64,7 +64,7 @@ class Fetching(threading.local):
     def _forget(self, snapshot: int) -> None:
         self._snapshot, self._bytes = snapshot, 0
         self._rows: dict[bytes, bytes | None] = {}
-        self._pages: dict[Range, dict[int, bytes]] = {}      # the first of each group
+        self._pages: dict[Range, dict[int, bytes]] = {}      # the first of each group, by its trees
         self._tables: dict[bytes, _Table] = {}
 
     def _use(self, snapshot: int) -> None:
@@ -166,22 +166,22 @@ class Fetching(threading.local):
         rows: dict[bytes, bytes | None] = dict.fromkeys(keys)
         for key, _, _ in decode(shares.pop(ROOT)[0]) if ROOT in shares else ():
             del rows[key]
-        asked: dict[int, list[tuple[Range | None, bytes]]] = {
+        asked: dict[int, list[tuple[tuple[Range, int] | None, bytes]]] = {
             group: [(None, encode_request(Read.KEYS, trees, snapshot, 0, batch))]
             for group, (batch, trees, _) in shares.items()}
         for bounds in ranges:
             trees = self.trees_of(bounds[0], bounds[1], snapshot) & ALL_TREES if bounds[0] < bounds[1] else 0
             for group, own in groups_of(trees, owners).items():
-                asked.setdefault(group, []).append((bounds, page_request(*bounds, own, snapshot, FIRST_ROWS)))
+                asked.setdefault(group, []).append(((bounds, own), page_request(*bounds, own, snapshot, FIRST_ROWS)))
         answers = self._router.read([(group, encode_many([request for _, request in its]) if ranges else its[0][1])
                                      for group, its in asked.items()]) if asked else []
-        for (group, its), answer in zip(asked.items(), answers, strict=True):
+        for its, answer in zip(asked.values(), answers, strict=True):
             self._bytes += len(answer)
             for (wanted, _), one in zip(its, decode_many(answer) if ranges else [answer], strict=False):
                 if wanted is None:
                     rows.update([(key, value) for key, value, _ in decode(one)])
                 else:
-                    self._pages.setdefault(wanted, {})[group] = one
+                    self._pages.setdefault(wanted[0], {})[wanted[1]] = one
         self._rows.update(rows)
         self._bytes += ROW_BYTES * (len(rows) + len(ranges))
         return asked

@@ -5,10 +5,9 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from phantomdb.core._ext.spread.batches import encode_range
-from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.storage.spread.messages import Read, decode_page, encode_request
-from phantomdb.core.storage.spread.router import TREE_COUNT, Router, TreesMoved
+from phantomdb.core._ext.spread.batches import decode, encode, encode_range
+from phantomdb.core.storage.spread.messages import Read, decode_page, encode_page, encode_request
+from phantomdb.core.storage.spread.router import TREE_COUNT, Router, again
 
 FIRST_ROWS = 256                     # of each group's first page, unless the scan has a limit
 MOST_ROWS = 8192
@@ -43,19 +42,20 @@ class _Source:
 class Pages:
     """The pages of one scan. When one group's are used up, all groups that have none in reserve are asked: hashed keys
     run out everywhere at about the same time, so one trip serves all. `first`: the answers that some groups have
-    given already. `before_trip` may raise."""
+    given already, by their trees. `before_trip` may raise."""
 
     def __init__(self, router: Router, trees: int, start: bytes, stop: bytes, is_reverse: bool, limit: int | None,
                  snapshot: int, first: Mapping[int, bytes] | None = None,
                  before_trip: Callable[[], None] = lambda: None) -> None:
         self._router, self._snapshot, self._before_trip = router, snapshot, before_trip
         self._start, self._stop, self._is_reverse = start, stop, is_reverse
+        self._owners = router.owners()
         self._sources = [_Source(group, own, stop if is_reverse else start)
-                         for group, own in groups_of(trees, router.owners()).items()]
+                         for group, own in groups_of(trees, self._owners).items()]
         self.groups = [source.group for source in self._sources]
         for source in self._sources:
-            if first and source.group in first:
-                self._take(source, first[source.group])
+            if first and source.trees in first:
+                self._take(source, first[source.trees])
         self._rows = FIRST_ROWS
         if limit is not None:                                # a group's share, and as much again for chance
             limit += is_reverse                              # a reader that goes backwards looks one row ahead
@@ -72,13 +72,30 @@ class Pages:
 
     def _fetch(self, sources: list[_Source]) -> None:
         self._before_trip()
-        try:
-            answers = self._router.read([(source.group, self._request(source)) for source in sources])
-        except TreesMoved:
-            raise RetryableConflict("a group was split while the statement read it; run it again") from None
+        answers = again(partial(self._ask, sources))
         self._rows = min(GROWTH * self._rows, MOST_ROWS)
         for source, answer in zip(sources, answers, strict=True):
             self._take(source, answer)
+
+    def _ask(self, sources: list[_Source]) -> list[bytes]:
+        """A source whose group was split since the scan began has its rows in several."""
+        owners = self._router.owners()
+        shares = [{source.group: source.trees} if owners == self._owners else groups_of(source.trees, owners)
+                  for source in sources]
+        answers = iter(self._router.read([(group, self._request(source, trees))
+                                          for source, its in zip(sources, shares, strict=True)
+                                          for group, trees in its.items()]))
+        return [self._merged([next(answers) for _ in its]) for its in shares]
+
+    def _merged(self, answers: list[bytes]) -> bytes:
+        """One page, which ends where the first of them does."""
+        if len(answers) == 1:
+            return answers[0]
+        pages, is_reverse = [*map(decode_page, answers)], self._is_reverse
+        last = (max if is_reverse else min)([key for _, key in pages if key is not None], default=None)
+        rows = sorted([(key, value) for page, _ in pages for key, value, _ in decode(page)
+                       if last is None or (key >= last if is_reverse else key <= last)], reverse=is_reverse)
+        return encode_page(encode(rows, 0), last)
 
     def _take(self, source: _Source, answer: bytes) -> None:
         rows, last_key = decode_page(answer)
@@ -86,7 +103,7 @@ class Pages:
         if rows:
             source.pages.append(rows)
 
-    def _request(self, source: _Source) -> bytes:
+    def _request(self, source: _Source, trees: int) -> bytes:
         assert source.edge is not None
         start, stop = (self._start, source.edge) if self._is_reverse else (source.edge, self._stop)
-        return page_request(start, stop, self._is_reverse, source.trees, self._snapshot, self._rows)
+        return page_request(start, stop, self._is_reverse, trees, self._snapshot, self._rows)

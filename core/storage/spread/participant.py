@@ -1,10 +1,11 @@
 """A participant: the store of a group, or of the root, as its leader serves coordinators on any node.
 
-It keeps two kinds of rows, in its first tree:
+It keeps these rows, in its first tree:
 
     p | transaction              stamp, anchor: the transaction is prepared here, or has staged pieces (stamp 0)
     p | transaction | number     a piece: its part, as it came
     x | transaction              its commit timestamp: this group is its anchor, and has committed it
+    m | trees                    its last split (splits.py)
 """
 from __future__ import annotations
 
@@ -19,20 +20,19 @@ from phantomdb.core._ext.spread.leading import Checks, Holding, LeadingEngine
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableConflict
-from phantomdb.core.storage.spread import rules
+from phantomdb.core.storage.spread import rules, splits
 from phantomdb.core.storage.spread.changes import Changes
 from phantomdb.core.storage.spread.messages import (
     BY_RANGES, HAS_CLAIMS, IS_BLIND, LOCKS_READS, VALIDATES_WRITES, Part, Read, decode_many, decode_part,
     decode_request, encode_page, join,
 )
-from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, MustWait, TreesMoved, WouldBlock
+from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, SLOTS_PER_TREE, MustWait, TreesMoved, WouldBlock
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
 PREPARED: Final = b"p"
 OUTCOMES: Final = b"x"
-SLOTS_PER_TREE: Final = 2048
 LATE_SLOT: Final = 1                 # core/_ext/storage/late.pxd
 PAGE_BYTES = 1 << 20
 QUICK_ROWS = 256                     # a page of more, or a request of more bytes than the next, needs `may_block`
@@ -67,11 +67,16 @@ class Participant:
     def __init__(self, store: LocalStore, group: int, tick: int, trees: int = ALL_TREES) -> None:
         self.engine, self.group = store.engine, group
         self.trees = trees                                   # a bit for each tree that the group has
+        self.is_draining = False                             # transactions that hold nothing here yet have to wait
         self.prepared: dict[bytes, Prepared] = {}            # by transaction
         self._leading = leading = LeadingEngine(store.engine, group)
         self._slot = -1 if group == ROOT else group * SLOTS_PER_TREE | 1
         self._holdings: dict[int, Holding] = {}              # of transactions at "read committed"
-        self._changes = Changes(store)
+        self._changes, self._term = Changes(store), store.term
+        self._split = None if group == ROOT else splits.last_split(store, group)
+        self.tree_count = min(trees.bit_count(), self._split.trees) if self._split else trees.bit_count()
+        if self._split:
+            self._keep(self.tree_count, self._split.is_handing_over)
         self.adopt, self.reserve_room = leading.adopt, leading.reserve_room
         leading.adopt(tick)
         self._find_prepared()
@@ -98,8 +103,15 @@ class Participant:
         """The answer to a request of Router.read(). It needs no tick: no later stamp is at or below its snapshot.
         SnapshotTooOld."""
         kind, trees, snapshot, number, batch = decode_request(request)
-        leading = self._leading
         self._require_trees(trees)
+        answer = self._read(kind, trees, snapshot, number, batch, may_block)
+        if may_block:                                        # a split may have dropped the trees meanwhile
+            self._require_trees(trees)
+            self._term.require()
+        return answer
+
+    def _read(self, kind: int, trees: int, snapshot: int, number: int, batch: bytes, may_block: bool) -> bytes:
+        leading = self._leading
         if kind == Read.KEYS:
             if len(batch) > QUICK_BYTES and not may_block:
                 raise WouldBlock
@@ -169,15 +181,47 @@ class Participant:
         """Appends rows of the store's own, by internal keys; None deletes. Only so may a group write."""
         return self._leading.append(encode(pairs, self._slot), above, may_block)
 
+    # ---------------------------------------------------------------- splits
+
+    @property
+    def is_handing_over(self) -> bool:
+        return self._split is not None and self._split.is_handing_over
+
+    def split(self, may_block: bool = False) -> int:
+        """Gives up the upper half of the trees. MustWait: something is prepared or claimed. After any other error they
+        may be refused already; repeat it."""
+        split = splits.Split(0, self.tree_count // 2, True)
+        self._keep(split.trees, True, if_unclaimed=True)
+        stamp = self._leading.append(encode([(splits.KEY, split.encode())], self._slot), 0, may_block, is_stamped=True)
+        self._split, self.tree_count = split._replace(stamp=stamp), split.trees
+        return stamp
+
+    def hand_over(self, may_block: bool = False) -> int:
+        """Ends the split: a majority of the new group has its trees."""
+        assert self._split is not None
+        split = self._split._replace(is_handing_over=False)
+        stamp = self.write([(splits.KEY, split.encode())], 0, may_block)
+        self._split = split
+        self._keep(self.tree_count, False)
+        return stamp
+
+    def _keep(self, count: int, is_handing_over: bool, if_unclaimed: bool = False) -> None:
+        """The engine stops the calls that have passed _require_trees() already."""
+        trees = (1 << count) - 1 << self.group
+        self._leading.close(ALL_TREES & ~trees, is_handing_over, if_unclaimed and trees != self.trees)
+        self.trees = trees
+
     # ---------------------------------------------------------------- read committed
 
     def settle(self, data: bytes, may_block: bool = False) -> int:
         """Validates a statement's part and claims it; the result is that of TransactionCore.settle(). The claims last
         until the commit, the prepare, or release()."""
         part = self._part(data, may_block)
-        checks = Checks(part.since, part.reads, part.writes, True, part.holder)
+        checks = Checks(part.since, part.reads, part.writes, True, part.holder, part.trees)
         fresh = None
         if not part.flags & HAS_CLAIMS and (fresh := self._holdings.get(part.holder)) is None:
+            if self.is_draining:
+                raise MustWait
             fresh = self._holdings[part.holder] = Holding(self.engine, part.holder, part.flags & LOCKS_READS != 0)
         return self._leading.settle(checks, _claimed(part) if part.flags & BY_RANGES else checks, fresh)
 
@@ -262,6 +306,8 @@ class Participant:
         self._leading.require_room(part.writes)
         prepared = self.prepared.get(transaction)
         if prepared is None:
+            if self.is_draining and part.holder not in self._holdings:
+                raise MustWait
             prepared = Prepared(anchor, Holding(self.engine, 0, True, not part.holder))
         elif prepared.is_busy or prepared.stamp:
             raise MustWait if prepared.is_busy else InvalidArgument("the transaction is prepared already")
@@ -348,8 +394,8 @@ def _prepared_key(transaction: bytes) -> bytes:
 
 def _checks(part: Part) -> Checks:
     if part.holder and not part.flags & HAS_CLAIMS:          # all that it writes was claimed elsewhere, by another rule
-        return Checks(part.since, part.reads, part.writes, True)
-    return Checks(part.since, part.reads, part.writes, part.flags & VALIDATES_WRITES != 0, part.holder)
+        return Checks(part.since, part.reads, part.writes, True, 0, part.trees)
+    return Checks(part.since, part.reads, part.writes, part.flags & VALIDATES_WRITES != 0, part.holder, part.trees)
 
 
 def _claimed(part: Part) -> Checks:

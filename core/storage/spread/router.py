@@ -13,6 +13,7 @@ from phantomdb.core.errors import RetryableConflict
 T = TypeVar("T")
 ROOT: Final = -1                     # beside the groups, each of which has the number of its first tree
 TREE_COUNT: Final = 32
+SLOTS_PER_TREE: Final = 2048
 ALL_TREES: Final = (1 << TREE_COUNT) - 1
 MOVES = 8                            # how often work is divided again because trees have moved
 

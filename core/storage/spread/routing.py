@@ -132,9 +132,14 @@ class Routing:
     def _commit_large(self, core: TransactionCore) -> int | None:
         return self._commit(self._coordinated(core).large_commit(), core)
 
-    def _commit(self, work: Work, _core: TransactionCore) -> int | None:
+    def _commit(self, work: Work, core: TransactionCore) -> int | None:
         try:
-            return self.router.commit(work)
+            try:
+                return self.router.commit(work)
+            except TreesMoved:
+                if work.holder:                              # its prepares have ended its claims
+                    raise
+                return again(lambda: self.router.commit(self.work_of(core)))
         except TreesMoved:
             note_conflict("a group was split while the transaction committed; run it again", 0)
         except RetryableConflict as conflict:

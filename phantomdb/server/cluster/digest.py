@@ -39,33 +39,34 @@ def moment_of(store: LocalStore, *, is_root: bool) -> Moment | None:
     return None if is_root and stamps else Moment(index, min([index, *filter(None, stamps)]))
 
 
-def _rows(store: LocalStore, prefix: int, start: bytes, timestamp: int) -> Iterable[tuple[bytes, bytes]]:
+def _rows(store: LocalStore, prefix: int, start: bytes, timestamp: int, trees: range | None
+          ) -> Iterable[tuple[bytes, bytes]]:
     if prefix in TABLES + PLACED:                            # a plain scan would ask the groups
-        return own_rows(store.engine, prefix, start, timestamp)
+        return own_rows(store.engine, prefix, start, timestamp, trees)
     return KeySpace(store.engine, prefix).snapshot_at(timestamp).scan(start or None)
 
 
-def digest(store: LocalStore, timestamp: int, prefixes: Sequence[int] = OF_ROOT) -> str:
+def digest(store: LocalStore, timestamp: int, prefixes: Sequence[int] = OF_ROOT, trees: range | None = None) -> str:
     """Raises SnapshotTooOld if the versions of that time are gone."""
     hasher = blake2b(digest_size=16)
     with KeySpace(store.engine, 0).snapshot_at(timestamp) as held:
         for prefix in prefixes:
-            for key, value in _rows(store, prefix, b"", held.timestamp):
+            for key, value in _rows(store, prefix, b"", held.timestamp, trees):
                 hasher.update(_SIZES.pack(prefix, len(key), len(value)))
                 hasher.update(key)
                 hasher.update(value)
     return hasher.hexdigest()
 
 
-def slice_digest(store: LocalStore, timestamp: int, start: bytes, size: int, prefixes: Sequence[int] = OF_ROOT
-                 ) -> tuple[bytes, bytes]:
+def slice_digest(store: LocalStore, timestamp: int, start: bytes, size: int, prefixes: Sequence[int] = OF_ROOT,
+                 trees: range | None = None) -> tuple[bytes, bytes]:
     """The digest of the rows from `start` on, until they have `size` bytes, and where the next slice starts. A position
     is a keyspace's prefix and a key; b"" is both the beginning and the end. Raises SnapshotTooOld."""
     hasher, key = blake2b(digest_size=16), start[1:]
     with KeySpace(store.engine, 0).snapshot_at(timestamp) as held:
         for prefix in [prefix for prefix in prefixes if not start or prefix >= start[0]]:
             rows: list[tuple[bytes, bytes]] = []
-            for row in _rows(store, prefix, key, held.timestamp):
+            for row in _rows(store, prefix, key, held.timestamp, trees):
                 rows.append(row)
                 size -= len(row[0]) + len(row[1]) + ROW_BYTES
                 if size <= 0:

@@ -18,8 +18,7 @@ from phantomdb.core.storage.spread.messages import (
     decode_page,
     encode_request,
 )
-from phantomdb.core.storage.spread.participant import SLOTS_PER_TREE
-from phantomdb.core.storage.spread.router import Work
+from phantomdb.core.storage.spread.router import SLOTS_PER_TREE, Work
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.testing.transactions.history import Key, Transaction
 from phantomdb.testing.transactions.node import SimulatedNode

@@ -20,6 +20,7 @@ from phantomdb.cluster.messages import Number
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, FileMissing, NotLeader, PhantomError
+from phantomdb.core.storage.spread.splits import trees_at
 from phantomdb.server.cluster.comparison import DAMAGED, PAUSE_S, SHARE, SLICE_BYTES, WAIT_MS, Result
 from phantomdb.server.cluster.digest import OF_GROUP, Moment, digest, moment_of, slice_digest
 
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from phantomdb.cluster.groups.keeper import Groups
     from phantomdb.cluster.replica import LocalReplica
     from phantomdb.cluster.transactions.service import Transactions
+    from phantomdb.core.storage.store import LocalStore
 
 PASS_PAUSE_S = 20.0                      # after the last slice of a group
 VERIFY_WAIT_MS = 10_000                  # for a replica to have the entries of a moment
@@ -128,10 +130,14 @@ class GroupComparison:
         if not asked.moment.timestamp:                       # nothing was ever written
             return b"empty", b""
         try:
-            return slice_digest(store, asked.moment.timestamp, asked.start, SLICE_BYTES, OF_GROUP)
+            trees = trees_at(store, replica.group, asked.moment.timestamp)
+            result = slice_digest(store, asked.moment.timestamp, asked.start, SLICE_BYTES, OF_GROUP, trees)
         except (CorruptionError, FileMissing) as error:
             log.error("cluster", extra={"facts": {"node": self._groups.node.number, "cannot_read": error.path}})
             return DAMAGED
+        if trees != trees_at(store, replica.group):
+            raise NotLeader("the group has been split since")
+        return result
 
     def _give_up(self, _node: int, which: Which) -> bool:
         log.error("cluster", extra={"facts": {"node": self._groups.node.number, "group": which.group,
@@ -147,7 +153,8 @@ class GroupComparison:
                 for group in self._groups.refresh().groups]
 
     def digests(self, moments: list[tuple[int, int, int]]) -> list[tuple[int, str | None]]:
-        """(group, the digest of all its data) for this node's replicas; None for one that lags."""
+        """(group, the digest of all its data) for this node's replicas; None for one that lags, or has been split
+        since."""
         held = [(group, replica, Moment(index, timestamp)) for group, index, timestamp in moments
                 if (replica := self._groups.replica(group))]
         with ExitStack() as snapshots:
@@ -156,6 +163,13 @@ class GroupComparison:
             for group, _, moment in held:                    # first: reading all may outlast the retention
                 if group in stores:
                     snapshots.enter_context(KeySpace(stores[group].engine, 0).snapshot_at(moment.timestamp))
-            return [(group, None if group not in stores else
-                     digest(stores[group], moment.timestamp, OF_GROUP if moment.timestamp else b""))
+            return [(group, _digest(stores[group], group, moment.timestamp) if group in stores else None)
                     for group, _, moment in held]
+
+
+def _digest(store: LocalStore, group: int, timestamp: int) -> str | None:
+    if not timestamp:
+        return digest(store, timestamp, b"")
+    trees = trees_at(store, group, timestamp)
+    result = digest(store, timestamp, OF_GROUP, trees)
+    return result if trees == trees_at(store, group) else None

@@ -16,6 +16,7 @@ def figures_of_groups(spread: Spread, node: int) -> Iterator[Metric]:
     yield GaugeMetricFamily("phantomdb_spread_groups_without_leader", "Groups whose rows are out of reach",
                             sum(group.leader is None for group in spread.groups))
     yield GaugeMetricFamily("phantomdb_spread_moves", "Replicas on their way between nodes", len(spread.balance.moves))
+    yield GaugeMetricFamily("phantomdb_spread_splits", "Groups that are being split", len(spread.balance.splits))
     leads, size, differs = (GaugeMetricFamily(f"phantomdb_group_{name}", text, labels=["group"]) for name, text in (
         ("leads", "1: this node leads the group; 0: it only holds it"),
         ("bytes", "Tables, values and memtables of this node's replica"),

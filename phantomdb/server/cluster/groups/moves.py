@@ -3,7 +3,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
@@ -33,14 +33,24 @@ class Move(Struct):
     bytes: int
 
 
+class Split(Struct):
+    """`group` gives the upper half of its trees to `new_group`. `step`: waiting, for a moment at which no transaction
+    holds anything in it; electing, the new group's replicas are made and elect a leader."""
+
+    group: int
+    new_group: int
+    step: Literal["waiting", "electing"]
+
+
 class Balance(Struct):
-    """`steps`: the moves under way, and the moves and changes of leaders that will follow. `waits`: what holds them up,
-    in words. `is_at_rest`: nothing moves, and nothing will until something happens."""
+    """`steps`: the moves and splits under way, and those and the changes of leaders that will follow. `waits`: what
+    holds them up, in words. `is_at_rest`: nothing moves, and nothing will until something happens."""
 
     is_paused: bool
     replace_after_s: float
     draining: list[int]
     moves: list[Move]
+    splits: list[Split]
     steps: int
     waits: list[str]
     is_at_rest: bool
@@ -74,10 +84,15 @@ def seen(groups: Groups, known: GroupMap) -> Balance:
     handing_over = sum(
         groups.leader(group.number) != group.leader and group.leader in map(node_of, view.sound(group))
         for group in known.groups if view.is_settled(group))
-    steps = len(moves) + handing_over + sum(1 for _ in balancer.steps_ahead(known, view))
+    splits = [Split(group.parent, group.number, "electing") if group.is_new else
+              Split(group.number, group.number + group.trees // 2, "waiting")
+              for group in known.groups if group.is_new or group.is_splitting]
+    steps = len(moves) + len(splits) + handing_over + sum(1 for _ in balancer.steps_ahead(known, view))
     waits = [*_waits(known, view, moves), *(f"node {node} cannot hold a group: {report.problem}"
-                                            for node, report in groups.reports.recent().items() if report.problem)]
-    return Balance(known.is_paused, known.replace_after_s, [*known.draining], moves, steps, waits,
+                                            for node, report in groups.reports.recent().items() if report.problem),
+             *(f"the split of group {group} waits for open transactions that have written or locked its rows"
+               for group, report in groups.reports.of_leaders().items() if report.is_split_held_up)]
+    return Balance(known.is_paused, known.replace_after_s, [*known.draining], moves, splits, steps, waits,
                    not steps and (known.is_paused or balancer.is_calm(known, view)))
 
 
@@ -103,7 +118,8 @@ def _waits(known: GroupMap, view: View, moves: list[Move]) -> Iterator[str]:
         elif silent_s and not view.is_dead(known, node):
             yield (f"node {node} does not answer; after {known.replace_after_s:g} s "
                    + ("its replicas are replaced" if node in holders else "the others even out without it"))
-    if stopped := [group.number for group in known.groups if group.number not in view.led]:
+    if stopped := [group.number for group in known.groups if group.number not in view.led
+                   and not (group.is_new and all(map(view.answers, group.nodes)))]:
         yield f"nothing can move without a leader in {_groups(stopped)}"
     if homeless := [group.number for group in known.groups if not balancer.places(known, view, group) and (
             len(group.replicas) < known.copies or any(node in known.draining or view.is_dead(known, node)

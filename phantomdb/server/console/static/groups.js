@@ -53,13 +53,19 @@ function moving({group, source, target, copied, bytes}) {
     return element("li", {}, `${text}: ${size(copied)} of ${size(bytes)}`, bar)
 }
 
+function splitting({group, new_group, step}) {
+    return element("li", {}, `Group ${group} splits into ${group} and ${new_group}`
+        + (step === "electing" ? ", which elects its leader" : ""))
+}
+
 /** What moves, how far it is, and what holds it up. */
-function underWay({is_paused, draining, moves, waits}, replicas) {
+function underWay({is_paused, draining, moves, splits, waits}, replicas) {
     const drained = node => {
         const held = replicas.filter(replica => replica.node === node).length
         return `Node ${node} is ${held ? `being drained; groups left: ${held}` : "drained, and can be removed"}.`
     }
     return [...draining.map(node => element("li", {}, drained(node))), ...moves.map(moving),
+        ...splits.map(splitting),
         ...waits.map(reason => element("li", {class: "held"}, `Held up: ${reason}.`)),
         ...is_paused ? [element("li", {}, "Balancing is paused.")] : []]
 }
