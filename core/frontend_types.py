@@ -78,6 +78,17 @@ class Host(Protocol):
     def begin(self) -> None:
         """Begins a transaction in answer_at_once(). It refuses with the code "overloaded"."""
 
+    def commit(self, done: Callable[[], object]) -> bool:
+        """Commits the transaction in answer_at_once(). The host holds the answer back until that is durable, and calls
+        `done` if it has had to; if the commit fails then, it ends the connection with that error. False: it needs
+        run(), and nothing has happened."""
+
+    def commit_after(self, change: Callable[[], T | None], done: Callable[[], object]) -> T | None:
+        """The same for a change outside of a transaction, which gives None if it has done nothing."""
+
+    def rollback(self) -> bool:
+        """Rolls back in answer_at_once(). False as for commit()."""
+
     def send(self, data: bytes) -> None:
         """Sends a part of an answer, then waits while the client has much to read. Raises StatementCancelled."""
 

@@ -118,8 +118,8 @@ class Transaction(KeyTransaction):
             self._at_join = session.mark()
 
 
-hide(Transaction, "age", "core", "holder", "is_holding", "leave_turn", "lock", "refresh", "settle", "settles", "term",
-     "use")
+hide(Transaction, "age", "core", "holder", "is_holding", "leave_turn", "lock", "note_obstacle", "refresh", "settle",
+     "settles", "take_obstacle", "term", "use")
 hide(TransactionKeyValue, "cover", "get_validated", "own_writes")
 
 

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from weakref import ref
 
 from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.storage.open_commits import end_commit, log_commit
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.backends import code_of
 from phantomdb.core.errors import PhantomError, RetryableConflict
@@ -52,6 +53,7 @@ T = TypeVar("T")
 S = TypeVar("S", bound=plan.Statement)
 MAX_DEPTH = 30                           # of nested statements in triggers and functions
 MAX_REPEATS = 8                          # of a statement whose routines take other locks each time
+AT_ONCE_WRITES_MAX = 1000                # of a transaction that ends in a thread that serves many clients
 RETRY_TIMEOUT_S = 10.0                   # of a statement in a transaction of its own
 
 
@@ -259,6 +261,26 @@ class Session(SessionState):
             self._end(is_committed)
         if later:
             self.build(later)
+
+    @property
+    def ends_at_once(self) -> bool:
+        """Whether a small transaction is open whose end changes nothing else in the session, and needs no other node."""
+        rows = self.all_rows
+        return rows is not None and self._owns_transaction and self._settings_before is None and not (
+            self.is_failed or self.cursors or self._later or self._temporary.are_used or rows.has_deferred_checks
+            or self.commits or self.backend.listener or self.backend.is_terminated or rows.transaction.core.routed
+            or rows.transaction.core.write_count > AT_ONCE_WRITES_MAX)
+
+    def begin_commit(self) -> tuple[int, int] | None:
+        """The first half of commit() if it `ends_at_once` and has writes: the position to await, as that of
+        TransactionCore.begin_commit(). Nothing but end_commit() may follow. None: nothing has happened."""
+        return log_commit(self._require()[0].core)
+
+    def end_commit(self, error: BaseException | None) -> None:
+        transaction, _ = self._require()
+        end_commit(transaction.core, error is None)
+        transaction.rollback()                               # it has ended, so this only releases its locks
+        self._end(error is None)
 
     def rollback(self) -> None:
         """Undoes everything since begin(); without a transaction it does nothing."""

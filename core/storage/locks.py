@@ -20,6 +20,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import deque
+from collections.abc import Callable
 from typing import Protocol
 
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError, RetryableConflict, TransactionClosed
@@ -63,11 +64,12 @@ class _Waiter:
 class _Lock:
     """A held key, and the owners waiting for it. Guarded by the table's mutex."""
 
-    __slots__ = ("key", "owner", "queue")
+    __slots__ = ("key", "owner", "queue", "watchers")
 
     def __init__(self, key: bytes, owner: LockOwner) -> None:
         self.key, self.owner = key, owner
         self.queue: deque[_Waiter] = deque()
+        self.watchers: tuple[Callable[[], object], ...] = ()
 
 
 class LockTable:
@@ -123,6 +125,19 @@ class LockTable:
             if not self._held[owner]:
                 del self._held[owner]
             self._hand_over(lock)
+
+    def watch(self, key: bytes, released: Callable[[], object]) -> bool:
+        """Has `released` called when the present holder of `key` lets go of it; at once if there is none. That must
+        neither block nor raise. False: others wait for the key, and the caller must not overtake them."""
+        with self._mutex:
+            lock = self._locks.get(key)
+            if self._is_closed or (lock is not None and lock.queue):
+                return False
+            if lock is None:
+                released()
+            else:
+                lock.watchers += (released,)
+            return True
 
     def release_all(self, owner: LockOwner) -> None:
         """Releases everything that `owner` holds or waits for. Calling it again, or for an owner without locks, is
@@ -186,6 +201,10 @@ class LockTable:
             raise waiter.failure
 
     def _hand_over(self, lock: _Lock) -> None:
+        if lock.watchers:
+            watchers, lock.watchers = lock.watchers, ()
+            for released in watchers:
+                released()
         if not lock.queue:
             del self._locks[lock.key]
             return

@@ -17,12 +17,14 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, get_args
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Self, TypeVar, get_args
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace, set_closed_error
 from phantomdb.core.errors import InvalidArgument, RetryableConflict, TransactionClosed
 from phantomdb.core.resource import Resource
+from phantomdb.core.stopping import thread
+from phantomdb.core.storage.locks import LockTable
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
@@ -63,6 +65,19 @@ class LockHolder:
     age: int
     pid: int = 0                                         # of its session, if it has one
     turn: bytes | None = None                            # the key whose turn its running statement has
+    obstacle: Obstacle | None = None                     # of its last statement, in a thread that must not wait
+
+
+class Obstacle(NamedTuple):
+    """A row, and the transaction whose end a statement has to await before it can write that row."""
+
+    locks: LockTable
+    key: bytes
+    number: int
+
+    def watch(self, ended: Callable[[], object]) -> bool:
+        """As LockTable.watch()."""
+        return not self.locks.waiter_count(self.key + _TURN) and self.locks.watch(_end_of(self.number), ended)
 
 
 class TransactionKeyValue(Resource, TransactionKeySpace):
@@ -187,8 +202,7 @@ class KeyTransaction(Resource):
         """Waits for the end of that transaction. Statements that want to write the same key of it queue for that key's
         turn, so that one at a time runs again. Only a key that it holds is taken: so whoever waits for a turn would
         have to wait anyway, and turns add no deadlock."""
-        wanted = next((key for key in self._unsettled_keys()
-                       if self.core.engine.holder(key, self._number) == number), None)
+        wanted = self._wanted_of(number)
         if self._holder.turn != wanted:
             self.leave_turn()
         if wanted is not None and self._holder.turn is None:
@@ -200,6 +214,20 @@ class KeyTransaction(Resource):
                     raise
                 return                                       # the limit is for one holder, and the queue has moved
         self._locks.wait_for(self._holder, _end_of(number), timeout_s)
+
+    def _wanted_of(self, number: int) -> bytes | None:
+        """A key that the statement writes and that transaction holds."""
+        return next((key for key in self._unsettled_keys()
+                     if self.core.engine.holder(key, self._number) == number), None)
+
+    def note_obstacle(self, number: int) -> None:
+        """Called before a fast statement is undone because that transaction is in its way."""
+        if not thread.may_wait and isinstance(self._locks, LockTable):
+            self._holder.obstacle = Obstacle(self._locks, self._wanted_of(number) or _end_of(number), number)
+
+    def take_obstacle(self) -> Obstacle | None:
+        obstacle, self._holder.obstacle = self._holder.obstacle, None
+        return obstacle
 
     def _unsettled_keys(self) -> list[bytes]:
         from phantomdb.core._ext.storage.unsettled import unsettled_keys      # only needed after a wait

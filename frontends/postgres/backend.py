@@ -58,8 +58,8 @@ class Backend:
         self._reports = Reports(self._sql, output)
         self._portals: dict[str, Portal] = {}
         self._text_formats = TextFormats(self._sql)
-        self.quick = Quick(host, self._sql, self._portals)
         self.idle = IdleTimer(self._sql, host.wake)
+        self.quick = Quick(host, self._sql, self._portals, self.idle.restart)
         self._text, self._script = "", deque[Statement]()    # of the Query that runs, and what is left of it
         self._incoming: copying.Incoming | None = None
         self._is_simple = self._is_skipping = self._is_last = False

@@ -92,8 +92,9 @@ class PostgresConversation:
     def answer_at_once(self, data: bytes) -> bytes | None:
         if self._received or (backend := self._backend) is None:
             return None
-        backend.idle.since_s = monotonic()
-        return backend.quick.answer(data)
+        answer = backend.quick.answer(data)
+        backend.idle.since_s = math.inf if answer is None else monotonic()
+        return answer
 
     def close(self) -> None:
         self._login.close()

@@ -34,6 +34,9 @@ class IdleTimer:
         self._limits_s = (0.0, 0.0)                          # outside and inside a transaction; 0: none
         self._stop: threading.Event | None = None
 
+    def restart(self) -> None:
+        self.since_s = time.monotonic()
+
     def read_settings(self) -> None:
         limits_s = self._sql.seconds("idle_session_timeout"), self._sql.seconds("idle_in_transaction_session_timeout")
         if limits_s != self._limits_s:

@@ -1,12 +1,12 @@
 """Statements that have run before in this session, and need none of the work of Parse, Bind and Describe again.
 
-The server's loop answers some of them itself, since a thread would cost several times as much as they do: reads of a
-few rows, changes of a few rows inside a transaction, and BEGIN. This module learns them; _ext/quick_queries.pyx runs
-them.
+The server's loop answers some of them itself, since a thread would cost several times as much as they do: reads and
+changes of a few rows, BEGIN, COMMIT and ROLLBACK. This module learns them; _ext/quick_queries.pyx runs them.
 """
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.query.result import Result
@@ -20,17 +20,20 @@ if TYPE_CHECKING:
     from phantomdb.frontends.postgres.formats import RowFormat
 
 TEXTS_MAX, TEXT_CHARACTERS_MAX = 1000, 4096
+_NO_ROWS = Result()
 
 
 class Quick(QuickQueries):
-    """Also has the unnamed statement, and those that it has been before (`parsed`, by the body of Parse)."""
+    """Also has the unnamed statement, and those that it has been before (`parsed`, by the body of Parse).
+    `answered` is called when an answer that has waited for its commit is sent."""
 
     unnamed: Prepared | None
     parsed: dict[bytes, Prepared]
 
-    def __init__(self, host: Host, sql: Statements, portals: dict[str, Portal]) -> None:
-        super().__init__(sql.session, sql.prepared, portals, Prepared, lift, sql.context)
-        self._host, self._sql = host, sql
+    def __init__(self, host: Host, sql: Statements, portals: dict[str, Portal], answered: Callable[[], None]) -> None:
+        super().__init__(sql.session, sql.prepared, portals, Prepared, lift, sql.context,
+                         partial(host.commit_after, done=answered))
+        self._host, self._sql, self._answered = host, sql, answered
 
     def learn(self, portal: Portal, tag: str) -> None:
         """Called when a portal has run."""
@@ -69,12 +72,19 @@ class Quick(QuickQueries):
                      b"INSERT 0" if tag == "INSERT" else tag.encode(), needs_context or form.needs_context, self.epoch)
 
     def _control(self, statement: Statement, tag: str) -> Shortcut | None:
-        """That of BEGIN, COMMIT or ROLLBACK without options. A transaction that the loop begins must be counted."""
+        """That of BEGIN, COMMIT or ROLLBACK without options. The host counts the transactions of the loop."""
         shortcut = self._sql.control_shortcut(statement, tag)
-        return shortcut._replace(run_at_once=self._begin) if shortcut is not None and tag == "BEGIN" else shortcut
+        return shortcut and shortcut._replace(
+            run_at_once={"BEGIN": self._begin, "COMMIT": self._commit, "ROLLBACK": self._rollback}[tag])
 
     def _begin(self, session: Session, _values: Sequence[Any]) -> Result | None:
         if session.in_transaction:
             return None
         self._host.begin()
-        return Result(tag="BEGIN")
+        return _NO_ROWS
+
+    def _commit(self, _session: Session, _values: Sequence[Any]) -> Result | None:
+        return _NO_ROWS if self._host.commit(self._answered) else None
+
+    def _rollback(self, _session: Session, _values: Sequence[Any]) -> Result | None:
+        return _NO_ROWS if self._host.rollback() else None

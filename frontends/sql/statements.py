@@ -58,8 +58,8 @@ class Shortcut(NamedTuple):
     """A way to run a statement again with little work. Its functions take the session and the values, and give the
     result, or None if nothing has happened and the statement needs the general path.
 
-    `run_at_once` neither waits nor takes long; a change may only run so inside a transaction. `places`: which of the
-    statement's parameters, or of the constants that lift() finds, are the values."""
+    `run_at_once` neither waits nor takes long; outside of a transaction a change needs Host.commit_after() for that.
+    `places`: which of the statement's parameters, or of the constants that lift() finds, are the values."""
 
     run: Callable[[Any, Sequence[Any]], Result | None]
     run_at_once: Callable[[Any, Sequence[Any]], Result | None] | None

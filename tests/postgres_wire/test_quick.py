@@ -51,7 +51,7 @@ def port(db: phantomdb.Database, admission: Admission) -> Iterator[int]:
 @pytest.fixture
 def client(wire: Wire, way: str) -> Wire:
     """It has run each statement a few times, without an effect."""
-    for text in ("BEGIN", READ, ADD, "COMMIT"):
+    for text in ("BEGIN", READ, ADD, "COMMIT", "ROLLBACK"):
         wire.ask(parse(text.format("$1", "$2"), text), SYNC)
     for _ in range(4):
         for text, values in (("BEGIN", ()), (READ, (1,)), (ADD, (0, 1)), ("COMMIT", ())):
@@ -60,7 +60,7 @@ def client(wire: Wire, way: str) -> Wire:
 
 
 @each_way
-def test_only_the_commit_takes_a_thread(db: phantomdb.Database, client: Wire, way: str, admission: Admission) -> None:
+def test_nothing_takes_a_thread(db: phantomdb.Database, client: Wire, way: str, admission: Admission) -> None:
     def counts() -> dict[str, int]:
         for server in admission.ports:
             server.count()
@@ -68,12 +68,14 @@ def test_only_the_commit_takes_a_thread(db: phantomdb.Database, client: Wire, wa
 
     def run_all() -> dict[str, int]:
         before = counts()
-        assert [ask(client, way, *one) for one in [("BEGIN",), (ADD, 0, 2), (READ, 2), ("COMMIT",)]][2] == [0]
+        assert [ask(client, way, *one) for one in [
+            ("BEGIN",), (ADD, 0, 2), (READ, 2), ("COMMIT",), (ADD, 0, 2), ("BEGIN",), (ADD, 1, 2), ("ROLLBACK",),
+            ("BEGIN",), (READ, 2), ("COMMIT",)]][2::7] == [[0], [0]]
         return {route: count - before.get(route, 0) for route, count in counts().items() if count != before.get(route)}
 
     if not db.stats()["shortcuts"]:
         pytest.skip("fast paths are off")
-    until(lambda: run_all() == {"quick": 3, "query": 1})     # a request may come while the last thread still tidies up
+    until(lambda: run_all() == {"quick": 11})                # a request may come while the last thread still tidies up
 
 
 @each_way

@@ -189,8 +189,10 @@ cdef class ChangeRun(StatementRun):
                 changed = self._attempted(session, apply, core, parameters, rows)
             else:
                 changed = apply(core, parameters, rows)
-            if changed is not None and core.claims != NULL and core.settle():
+            if changed is not None and core.claims != NULL and (holder := core.settle()):
                 changed = None
+                if holder > 0:
+                    rows.transaction.note_obstacle(holder)
                 if is_holding(core):
                     rows.transaction.settle()                # drops the record of its reads, since it runs again
         except _refusals:

@@ -30,7 +30,7 @@ class Request:
 
 class QuickQueries:
     """`named` has instances of `prepared_class`, whose dict `known` is by the formats of Bind. `context` gives the
-    settings with which values are converted."""
+    settings with which values are converted. `commit_after` runs a change outside of a transaction."""
 
     is_ready: bool
     """Whether the session waits for a new request, and has not failed."""
@@ -39,7 +39,8 @@ class QuickQueries:
     texts: dict[str, Known]
     shapes: dict[str, Known]
     def __init__(self, session: Session, named: dict[str, Any], portals: dict[str, Any], prepared_class: type,
-                 lift: Callable[[str], object], context: Callable[[], AbstractContextManager[None]]) -> None: ...
+                 lift: Callable[[str], object], context: Callable[[], AbstractContextManager[None]],
+                 commit_after: Callable[[Callable[[], Result | None]], Result | None]) -> None: ...
     @property
     def epoch(self) -> int:
         """Counts the calls of forget()."""

@@ -11,6 +11,8 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes
 from cpython.unicode cimport PyUnicode_DecodeUTF8
 from libc.string cimport memchr, memcmp, memcpy
 
+from functools import partial
+
 from .fields cimport RowWriter, ValueReader, bind_fields, digits_of, grown, load, store
 
 cdef enum:
@@ -26,7 +28,7 @@ cdef bytes DESCRIBE_PORTAL = b"D\0\0\0\6P\0", EXECUTE = b"E\0\0\0\x09\0", SYNC =
 @cython.final
 cdef class Known:
     cdef object run, run_at_once
-    cdef bint is_change, needs_context
+    cdef bint is_change, is_ending, needs_context
     cdef tuple places
     cdef RowWriter writer
     cdef bytes head, tag
@@ -38,6 +40,7 @@ cdef class Known:
                  bytes tag not None, bint needs_context, long epoch):
         self.run, self.run_at_once, self.is_change, self.places = run, run_at_once, is_change, places
         self.writer, self.head, self.tag, self.needs_context, self.epoch = writer, head, tag, needs_context, epoch
+        self.is_ending = tag in (b"COMMIT", b"ROLLBACK")
 
 
 @cython.final
@@ -97,15 +100,16 @@ cdef bint has_shape_of(list constants, Known known) except -1:
 
 
 cdef class QuickQueries:
-    cdef object session, prepared_class, lift, context
+    cdef object session, prepared_class, lift, context, commit_after
     cdef dict named, portals
     cdef public object unnamed
     cdef readonly dict parsed, texts, shapes
     cdef readonly long epoch
     cdef public bint is_ready
 
-    def __init__(self, session, dict named not None, dict portals not None, prepared_class, lift, context):
-        self.session, self.named, self.portals = session, named, portals
+    def __init__(self, session, dict named not None, dict portals not None, prepared_class, lift, context,
+                 commit_after):
+        self.session, self.named, self.portals, self.commit_after = session, named, portals, commit_after
         self.prepared_class, self.lift, self.context = prepared_class, lift, context
         self.parsed, self.texts, self.shapes = {}, {}, {}
 
@@ -117,10 +121,11 @@ cdef class QuickQueries:
 
     def answer(self, bytes data not None):
         cdef Request request = self.request(data) if PyBytes_GET_SIZE(data) <= AT_ONCE_BYTES_MAX else None
-        if request is None or request.known.run_at_once is None or (
-                request.known.is_change and self.session.all_rows is None) or not self.run(request, False):
+        if request is None or request.known.run_at_once is None or not self.run(request, False):
             return None
-        append(request.out, IDLE if self.session.all_rows is None else IN_TRANSACTION)
+        if request.known.is_ending:
+            self.portals.clear()
+        append(request.out, IDLE if request.known.is_ending or self.session.all_rows is None else IN_TRANSACTION)
         return bytes(request.out)
 
     def run_waiting(self, Request request not None):
@@ -204,7 +209,12 @@ cdef class QuickQueries:
                 else:
                     given = known.reader.read(given)
             values = [given[place] for place in known.places]
-            result = None if waits else known.run_at_once(self.session, values)
+            if waits:
+                result = None
+            elif known.is_change and self.session.all_rows is None:
+                result = self.commit_after(partial(known.run_at_once, self.session, values))
+            else:
+                result = known.run_at_once(self.session, values)
         except Exception:                                    # as above
             return False
         if waits:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 import socket
 import threading
+from collections.abc import Callable
 from contextlib import suppress
 from queue import SimpleQueue
 from typing import TYPE_CHECKING, Any
@@ -28,7 +29,8 @@ if TYPE_CHECKING:
 
 ALONE_ROUNDS = 20                        # polls with one active client, after which it counts as the only one
 
-Begun = tuple[tuple[int, int], tuple["QuickAnswers", Any, Any, bytes]]  # the connection, the call, its answer
+# A commit's position, and who awaits it: the connection, the call and its answer, or a function that takes its error.
+Begun = tuple[tuple[int, int], tuple["QuickAnswers", Any, Any, bytes] | Callable[[Exception | None], None]]
 
 
 class DeferredCommit:
@@ -79,8 +81,8 @@ class Changes:
         the disk itself: it delays no one, and saves two thread switches."""
         if len(events) == 1 and events[0][0] == self._only:
             self._rounds += 1
-        else:
-            self._only, self._rounds = events[0][0] if events else -1, 0
+        elif events:
+            self._only, self._rounds = events[0][0], 0
         if not self.begun:
             return
         begun = self.begun.copy()
@@ -103,7 +105,11 @@ class Changes:
     def _answer(self) -> None:
         """Answer the commits that consensus has settled, for better or worse. Any thread may call this."""
         assert self._replica is not None
-        for (quick, peer, number, message), error in self._replica.settled():
+        for awaiting, error in self._replica.settled():
+            if callable(awaiting):
+                awaiting(error)
+                continue
+            quick, peer, number, message = awaiting
             try:
                 if error is not None:
                     peer.finish(peer.written([number, *peer.calls.failed(error)]))
@@ -128,14 +134,18 @@ class Changes:
 
     def _finish(self, begun: list[Begun]) -> None:
         """Any thread may call this."""
-        error: dict[str, Any] | None = None
+        error: Exception | None = None
         try:
             finish_commits(self._engine, *begun[-1][0], len(begun))
         except Exception as failure:         # noqa: BLE001 - the clients get it, and this thread must survive
-            error = described(failure)
-        for _, (quick, peer, number, message) in begun:
+            error = failure
+        for _, awaiting in begun:
+            if callable(awaiting):
+                awaiting(error)
+                continue
+            quick, peer, number, message = awaiting
             if error is not None:
-                peer.finish(peer.written([number, *Failure(error).wire()]))
+                peer.finish(peer.written([number, *Failure(described(error)).wire()]))
             elif not quick.finish(message):
                 peer.finish(message)
 

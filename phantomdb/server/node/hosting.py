@@ -4,32 +4,37 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
-from phantomdb.core.errors import NotLeader, PhantomError
+from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import StatementCancelled, UndefinedDatabase
 from phantomdb.server.admission.client import Kind
+from phantomdb.server.node.changes import DeferredCommit
 from phantomdb.server.scram import Exchange
 
 if TYPE_CHECKING:
     from phantomdb.core.frontend_types import RequestKind, Scram
     from phantomdb.core.query.session import Session
     from phantomdb.core.storage.term import Term
+    from phantomdb.core.storage.transactions import Obstacle
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 
 T = TypeVar("T")
 _KINDS = {"statement": Kind.STATEMENT, "transfer": Kind.TRANSFER, "control": Kind.CONTROL}
+EXACT_LOCK_S, EXACT_STATEMENT_S = 1.0, 10.0              # shorter limits leave no time for a wait without a thread
 _TERM_OVER = "the cluster's leader has changed, and what this session held is lost; connect again"
 log = logging.getLogger("phantomdb.server")
 
 
 class Line(Protocol):
-    """The connection (wire_peer.py)."""
+    """The connection (hosted_peer.py)."""
 
     def send_when_read(self, data: bytes, running: Cancellation | None) -> None: ...
     def wake(self) -> None: ...
+    def await_commit(self, position: tuple[int, int], end: Callable[[Exception | None], None]) -> None: ...
 
 
 class NodeHost:
@@ -46,6 +51,7 @@ class NodeHost:
         self._is_near = True                                 # False: a statement may have to ask another node
         self._session: Session | None = None
         self._running: Cancellation | None = None
+        self._waiting: Cancellation | None = None            # of a request that has waited for a row without a thread
         self._term: Term | None = None
         self._forget_term: Callable[[], object] = lambda: None
 
@@ -105,16 +111,18 @@ class NodeHost:
                 raise
             return result
 
-        session.within = self._running = running = Cancellation()
+        session.within = self._running = running = self._waiting or Cancellation()
         if client.is_closed or self.ending is not None:      # interrupt() may have met the earlier cancellation
             running.cancel()
         try:
             return client.run(route, admitted, running, _KINDS[kind], self._may_hold_locks)
         except StatementCancelled:
+            self._waiting = None
             if self.ending is None:
                 raise
             raise self.ending from None
         except PhantomError:
+            self._waiting = None
             raise
         except Exception:
             log.exception("request", extra={"facts": {"protocol": client.protocol, "route": route}})
@@ -127,13 +135,32 @@ class NodeHost:
 
     def settle(self) -> None:
         """Called when a conversation has answered: a transaction may have ended outside of run()."""
+        self._waiting = None
         if self._session is not None and not self._session.in_transaction:
             self._client.set_in_transaction(False)
+
+    # ---------------------------------------------------------------- in the loop's thread
 
     def may_answer_at_once(self) -> bool:
         """Whether the caller's key is as it was at its last request, and this node has all commits."""
         return self._generation == self._keys.generation and self._is_near and self.ending is None and (
-            self._replica is None or self._replica.strict_ts() > 0)
+            self._replica is None or self._replica.strict_ts() > 0) and (
+            self._waiting is None or not self._waiting.is_cancelled)
+
+    def take_obstacle(self) -> Obstacle | None:
+        """What a change has just met in answer_at_once(), if it may wait for that without a thread."""
+        session = self._session
+        if session is None or session.all_rows is None:
+            return None
+        obstacle = session.all_rows.transaction.take_obstacle()
+        if obstacle is None or session.lock_timeout_s < EXACT_LOCK_S or (
+                session.statement_timeout_s or EXACT_STATEMENT_S) < EXACT_STATEMENT_S:
+            return None
+        self._waiting = self._waiting or Cancellation()
+        return obstacle
+
+    def end_wait(self) -> None:
+        self._waiting = None
 
     def begin(self) -> None:
         assert self._session is not None
@@ -144,6 +171,52 @@ class NodeHost:
             self.settle()
             raise
 
+    def commit(self, done: Callable[[], object]) -> bool:
+        session = self._session
+        assert session is not None
+        if (rows := session.all_rows) is None or not session.ends_at_once:
+            return False
+        if not rows.transaction.core.write_count:            # then it is all the same
+            return self.rollback()
+        if (position := session.begin_commit()) is not None:
+            self._line.await_commit(position, partial(self._end_commit, done))
+        return position is not None
+
+    def commit_after(self, change: Callable[[], T | None], done: Callable[[], object]) -> T | None:
+        session = self._session
+        assert session is not None
+        session.commits = deferred = DeferredCommit()
+        try:
+            result = change()
+        finally:
+            session.commits = None
+        if deferred.transaction is None:
+            return result
+        if (position := deferred.transaction.begin_commit()) is None:
+            return None
+        self._line.await_commit(position, partial(self._end_commit, done))
+        return result
+
+    def _end_commit(self, done: Callable[[], object], error: Exception | None) -> None:
+        assert self._session is not None
+        if self._session.in_transaction:
+            self._session.end_commit(error)
+            self._client.set_in_transaction(False)
+        if error is not None:                                # in place of NotLeader, which would tell of a rollback
+            self.ending = error if isinstance(error, PhantomError) else CommitUnknown()
+            self._client.note("commit", self.ending.code, 0.0)
+        done()
+
+    def rollback(self) -> bool:
+        assert self._session is not None
+        if not self._session.ends_at_once:
+            return False
+        self._session.rollback()
+        self._client.set_in_transaction(False)
+        return True
+
+    # ---------------------------------------------------------------- the connection
+
     def send(self, data: bytes) -> None:
         self._line.send_when_read(data, self._running)
 
@@ -151,7 +224,7 @@ class NodeHost:
         self._line.wake()
 
     def interrupt(self) -> None:
-        if (running := self._running) is not None:
+        if (running := self._running or self._waiting) is not None:
             running.cancel()
 
     def end(self, reason: PhantomError) -> None:

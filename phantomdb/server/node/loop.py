@@ -29,6 +29,7 @@ from phantomdb.protocol.sockets import ask_whether_alive
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.admission.client import Origin
 from phantomdb.server.node import gate
+from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.peer import Peer
 from phantomdb.server.node.sending import RECEIVED_BYTES
 from phantomdb.server.node.server_state import ServerState
@@ -72,7 +73,6 @@ class NodeServer(ServerState):
         self._listeners = {listener.fileno(): listener for listener in (*listeners, *self._plugins)}
         self.is_alive = True                                 # False: the loop has ended without being told to
         self._peers: dict[int, Peer | WirePeer | _Newcomer] = {}
-        self._waker, self._woken = socket.socketpair()
         self._thread: threading.Thread | None = None
         self._is_closing = False
         self._has_served = False
@@ -81,7 +81,8 @@ class NodeServer(ServerState):
         for number, listener in self._listeners.items():
             listener.setblocking(False)
             self._epoll.register(number, select.EPOLLIN)
-        self._epoll.register(self._woken.fileno(), select.EPOLLIN)
+        self._woken_number = self._woken.fileno()
+        self._epoll.register(self._woken_number, select.EPOLLIN)
         if self.changes.woken >= 0:
             self._epoll.register(self.changes.woken, select.EPOLLIN)
         if self.across_nodes is not None:
@@ -95,7 +96,7 @@ class NodeServer(ServerState):
     def run(self, linger_s: float | None = None) -> None:
         """Run until close(); with `linger_s`, until there has been no client for that long."""
         forbid_disk_reads(True)                              # one client's disk read would stall all others
-        thread.may_wait = False
+        thread.may_wait, self._loop_thread = False, threading.get_ident()
         try:
             self._run(linger_s)
         except BaseException:
@@ -105,7 +106,7 @@ class NodeServer(ServerState):
                 self._drop(peer)
         finally:
             forbid_disk_reads(False)
-            thread.may_wait = True
+            thread.may_wait, self._loop_thread = True, 0
 
     def _run(self, linger_s: float | None) -> None:
         failures = 0
@@ -130,7 +131,9 @@ class NodeServer(ServerState):
             timeout_s = REST_S if timeout_s is None else min(timeout_s, REST_S)
             if time.monotonic() >= self._rests_until_s:
                 self._listen(True)
-        events = self._epoll.poll(timeout_s)
+        if self.brief_waits.queues and (left_s := self.brief_waits.expire()) is not None:
+            timeout_s = left_s if timeout_s is None else min(timeout_s, left_s)
+        events = self._epoll.poll(0 if self._tasks else timeout_s)
         try:
             if events:
                 self.admission.keys.look()                   # the quick path relies on it
@@ -140,6 +143,9 @@ class NodeServer(ServerState):
                     self._serve(peer, event)
                 elif number in self._listeners:
                     self._accept(self._listeners[number])
+                elif number == self._woken_number:
+                    self._woken.recv(RECEIVED_BYTES)
+                    events = [one for one in events if one[0] != number]     # it is no client
                 elif number == self.changes.woken:
                     self.changes.answer_many()
                 elif self.across_nodes is not None and number == self.across_nodes.woken:
@@ -148,6 +154,12 @@ class NodeServer(ServerState):
             self.changes.hand_over(events)
             if self.across_nodes is not None:
                 self.across_nodes.hand_over()
+        if self._tasks:
+            self._run_tasks()
+
+    def _run_tasks(self) -> None:
+        while self._tasks:
+            self._tasks.popleft()()
 
     def _dismiss(self) -> float | None:
         """Drop the strangers whose time is over, and those beyond the limits; return how long the next one has left."""
@@ -173,8 +185,7 @@ class NodeServer(ServerState):
     def stop(self) -> None:
         """End run(). Any thread or a signal handler may call this."""
         self._is_closing = True
-        with contextlib.suppress(OSError):
-            self._waker.send(b"x")
+        self._wake()
 
     def close(self, grace_s: float = 0) -> None:
         """Close all connections: calls that still run after `grace_s` are interrupted, open transactions rolled
@@ -185,8 +196,11 @@ class NodeServer(ServerState):
         deadline = time.monotonic() + grace_s
         while time.monotonic() < deadline and any(
                 isinstance(peer, WirePeer) and peer.is_answering for peer in self._peers.values()):
+            self._run_tasks()
+            self.brief_waits.expire()
             time.sleep(0.01)
         self.changes.close()
+        self._run_tasks()
         if self.across_nodes is not None:
             self.across_nodes.close()
         for peer in list(self._peers.values()):
@@ -289,7 +303,7 @@ class NodeServer(ServerState):
         """The peer for the protocol that these first bytes belong to."""
         connection, origin, is_encrypted = newcomer.connection, newcomer.origin, newcomer.is_encrypted
         if hosted is not None:
-            return WirePeer(self, connection, origin, hosted)
+            return HostedPeer(self, connection, origin, hosted)
         if is_greeting(data) and not is_encrypted:
             return Peer(self, connection, origin)
         if origin.is_far and not is_encrypted:               # before it sends its key

@@ -97,6 +97,7 @@ class HostedConversation:
     def __init__(self, host: NodeHost, plugin: HostedFrontend) -> None:
         self._host, self._own = host, plugin.converse(host)
         self.refusal, self.interrupt = self._own.refusal, host.interrupt
+        self.answer_at_once = self._own.answer_at_once       # hosted_peer.py asks the host first
         self.is_open = True
 
     @property
@@ -113,9 +114,6 @@ class HostedConversation:
         host.settle()
         self.is_open = own.is_open and host.ending is None
         return answer + own.refusal(host.ending) if own.is_open and host.ending is not None else answer
-
-    def answer_at_once(self, data: bytes) -> bytes | None:
-        return self._own.answer_at_once(data) if self._host.may_answer_at_once() else None
 
     def close(self) -> None:
         try:

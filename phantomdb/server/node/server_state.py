@@ -3,17 +3,19 @@ from __future__ import annotations
 
 import contextlib
 import select
+import socket
 import threading
 import time
+from collections import deque
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from phantomdb.server.node.brief_waits import BriefWaits
 from phantomdb.server.node.changes import Changes
 from phantomdb.server.node.sessions import Sessions
 from phantomdb.server.node.workers import Workers
 
 if TYPE_CHECKING:
-    import socket
-
     from phantomdb.core.database import Database
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.cluster.home import Home
@@ -38,10 +40,25 @@ class ServerState:
         if member is not None and has_quick_path:
             from phantomdb.server.node import across_nodes   # it loads the cluster's modules
             self.across_nodes = across_nodes.AcrossNodes(member)
+        self.brief_waits = BriefWaits(self.soon)
         self._epoll = select.epoll()
+        self._waker, self._woken = socket.socketpair()
+        self._waker.setblocking(False)
+        self._tasks: deque[Callable[[], object]] = deque()   # of soon()
+        self._loop_thread = 0
         self._mutex = threading.Lock()                       # guards the next two; in both the oldest is first
         self._strangers: dict[socket.socket, float] = {}     # deadline for each pending hello
         self._guests: dict[socket.socket, None] = {}         # may stay without a login, as a driver's monitor does
+
+    def soon(self, task: Callable[[], object]) -> None:
+        """Has the loop call `task` at the end of a round. It never blocks."""
+        self._tasks.append(task)
+        if threading.get_ident() != self._loop_thread:
+            self._wake()
+
+    def _wake(self) -> None:
+        with contextlib.suppress(OSError):                   # it is closed, or has enough to read
+            self._waker.send(b"x")
 
     def admit(self, connection: socket.socket) -> None:
         """Called once the client has logged in."""

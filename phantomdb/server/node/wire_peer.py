@@ -3,10 +3,9 @@ from __future__ import annotations
 
 import logging
 import threading
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Protocol, cast
 
 from phantomdb.core.errors import LimitExceeded, PhantomError
-from phantomdb.core.frontend_types import HostedFrontend
 from phantomdb.core.query.errors import StatementCancelled
 from phantomdb.core.stopping import waiting
 from phantomdb.server.admission.client import Client
@@ -15,7 +14,7 @@ from phantomdb.server.node.sending import RECEIVED_BYTES, STRANGER_BYTES_MAX, UN
 if TYPE_CHECKING:
     import socket
 
-    from phantomdb.core.frontend_types import WireFrontend
+    from phantomdb.core.frontend_types import HostedFrontend, WireFrontend
     from phantomdb.core.query.cancellation import Cancellation
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.server_state import ServerState
@@ -95,13 +94,16 @@ class WirePeer(Sender):
                     self._set_paused(True)
                 return awaits_answer
             conversation = None if self._is_busy or self._unsent or self._is_ending else self._conversation
-            answer = None if conversation is None else conversation.answer_at_once(data)
-            if answer is not None:
-                self._put(answer)
-                self._quick_count += self._is_hosted
-        if answer is None:
-            self.receive(data)
+            if conversation is not None and self._answer_at_once(conversation, data):
+                return True
+        self.receive(data)
         return True
+
+    def _answer_at_once(self, conversation: Conversation, data: bytes) -> bool:
+        """Under the mutex. False: the bytes need a thread."""
+        if (answer := conversation.answer_at_once(data)) is not None:
+            self._put(answer)
+        return answer is not None
 
     def receive(self, data: bytes) -> None:
         with self._mutex:
@@ -192,18 +194,12 @@ class WirePeer(Sender):
 
     def _begin(self) -> Conversation:
         """Not in the loop's thread: PyMongo takes long to load, and a plug-in may log in at once."""
-        is_encrypted = hasattr(self.connection, "cipher")
-        if isinstance(self._plugin, HostedFrontend):
-            from phantomdb.server.node.hosting import NodeHost
-            from phantomdb.server.node.plugins import HostedConversation
-            return HostedConversation(NodeHost(self._server, self.client, self, is_encrypted=is_encrypted),
-                                      self._plugin)
         if self._plugin is not None:
             from phantomdb.server.node.plugins import PluginConversation
-            return PluginConversation(self._server, self.client, self._plugin)
+            return PluginConversation(self._server, self.client, cast("WireFrontend", self._plugin))
         from phantomdb.frontends.document.wire.connection import DocumentConnection
         from phantomdb.server.node.wire_node import WireNode
-        node = WireNode(self._server, self.client, is_encrypted=is_encrypted)
+        node = WireNode(self._server, self.client, is_encrypted=hasattr(self.connection, "cipher"))
         return DocumentConnection(node.log_in, node)
 
     def _limit(self) -> int | None:

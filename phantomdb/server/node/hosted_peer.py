@@ -1,0 +1,122 @@
+"""One client of a plug-in that runs its requests through a Host (hosting.py), such as PostgreSQL's protocol.
+
+The loop's thread runs what the conversation can answer at once. Two kinds of such requests have to wait, and need no
+thread for that: a commit, whose answer is held back until the disk has it (changes.py), and a change of a locked row,
+which runs again when the row is free (brief_waits.py). The connection is busy meanwhile.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from phantomdb.core.errors import CommitUnknown
+from phantomdb.server.node.wire_peer import Conversation, WirePeer
+
+if TYPE_CHECKING:
+    import socket
+
+    from phantomdb.core.frontend_types import HostedFrontend
+    from phantomdb.core.storage.transactions import Obstacle
+    from phantomdb.server.admission.client import Origin
+    from phantomdb.server.node.hosting import NodeHost
+    from phantomdb.server.node.server_state import ServerState
+
+
+class HostedPeer(WirePeer):
+    """Methods are for the loop's thread unless they say otherwise."""
+
+    _host: NodeHost                      # these two are set with the conversation
+    _own_answer: Callable[[bytes], bytes | None]
+
+    def __init__(self, server: ServerState, connection: socket.socket, origin: Origin, plugin: HostedFrontend) -> None:
+        super().__init__(server, connection, origin, plugin)
+        self._hosted = plugin
+        self._blocked: bytes | None = None                   # the request that waits for a row
+        self._end_commit: Callable[[Exception | None], None] | None = None
+        self._held = b""                                     # the answer to that commit
+
+    def _begin(self) -> Conversation:
+        from phantomdb.server.node.hosting import NodeHost
+        from phantomdb.server.node.plugins import HostedConversation
+        self._host = NodeHost(self._server, self.client, self, is_encrypted=hasattr(self.connection, "cipher"))
+        conversation = HostedConversation(self._host, self._hosted)
+        self._own_answer = conversation.answer_at_once
+        return conversation
+
+    def _answer_at_once(self, conversation: Conversation, data: bytes) -> bool:
+        if self._host.may_answer_at_once() and (answer := self._own_answer(data)) is not None:
+            self._quick_count += 1
+            if self._end_commit is None:
+                self._put(answer)
+            else:
+                self._held = answer
+            return True
+        if (obstacle := self._host.take_obstacle()) is None:
+            return False
+        self._blocked, self._is_busy = data, True
+        self._server.soon(partial(self._server.brief_waits.add, self, obstacle))
+        return True
+
+    def leave(self) -> None:
+        if self._end_commit is not None:                     # the commit goes on without its session
+            self._answer_commit(CommitUnknown())
+        self.take_thread()
+        super().leave()
+
+    def _go_on(self, answer: bytes) -> None:
+        """Ends a request that has waited here. What has arrived meanwhile gets a thread."""
+        assert self._conversation is not None
+        with self._mutex:
+            if answer:
+                self._put(answer)
+            has_more = self._is_busy = bool(self._received) or self._conversation.has_more
+        if has_more:
+            self._server.submit(self._work)
+
+    # ---------------------------------------------------------------- commits
+
+    def await_commit(self, position: tuple[int, int], end: Callable[[Exception | None], None]) -> None:
+        """Called inside answer_at_once(), and so under the mutex."""
+        self._end_commit, self._is_busy = end, True
+        self._server.changes.begun.append((position, self._note_outcome))
+
+    def _note_outcome(self, error: Exception | None) -> None:
+        """Any thread may call this."""
+        self._server.soon(partial(self._answer_commit, error))
+
+    def _answer_commit(self, error: Exception | None) -> None:
+        end, self._end_commit, answer, self._held = self._end_commit, None, self._held, b""
+        if end is not None:
+            end(error)
+            self._go_on(answer if error is None else b"")
+
+    # ---------------------------------------------------------------- a Waiter of brief_waits.py
+
+    def run_again(self) -> Obstacle | None:
+        if self._blocked is None:
+            return None
+        answer = None
+        try:
+            if self._host.may_answer_at_once():
+                answer = self._own_answer(self._blocked)
+        except Exception:                # noqa: BLE001 - as in NodeServer: keep serving the others
+            self._blocked = b""
+            self.hang_up()
+        if answer is not None:
+            self._blocked = None
+            self._quick_count += 1
+            self._host.end_wait()
+            self._go_on(answer)
+        elif (obstacle := self._host.take_obstacle()) is not None:
+            return obstacle
+        else:
+            self.take_thread()
+        return None
+
+    def take_thread(self) -> None:
+        data, self._blocked = self._blocked, None
+        if data is not None:
+            with self._mutex:
+                self._received[:0] = data
+            self._server.submit(self._work)
