@@ -118,8 +118,8 @@ class Transaction(KeyTransaction):
             self._at_join = session.mark()
 
 
-hide(Transaction, "age", "core", "holder", "is_holding", "leave_turn", "lock", "note_obstacle", "refresh", "settle",
-     "settles", "take_obstacle", "term", "use")
+hide(Transaction, "age", "core", "holder", "is_holding", "leave_turn", "lock", "mark_locks", "note_obstacle",
+     "refresh", "release_since", "settle", "settles", "take_obstacle", "term", "use")
 hide(TransactionKeyValue, "cover", "get_validated", "own_writes")
 
 
@@ -133,7 +133,7 @@ class _Joined(KeyTransaction):
         self.follow(transaction)
 
     def follow(self, transaction: Transaction) -> None:
-        self._number, self.settles, self.is_holding = transaction._number, transaction.settles, transaction.is_holding
+        self.settles, self.is_holding = transaction.settles, transaction.is_holding
 
     def __del__(self) -> None:
         pass

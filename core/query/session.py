@@ -19,7 +19,6 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from weakref import ref
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.storage.open_commits import end_commit, log_commit
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.backends import code_of
 from phantomdb.core.errors import PhantomError, RetryableConflict
@@ -39,7 +38,7 @@ from phantomdb.core.query.session_state import Cursor, OpenDatabase, SessionSett
 from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.stopping import thread
 from phantomdb.core.tables.temporary import mark
-from phantomdb.core.storage.transactions import Isolation, KeyTransaction, Tries
+from phantomdb.core.storage.transactions import Isolation, KeyTransaction, LockMark, Tries
 
 if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded
@@ -53,7 +52,6 @@ T = TypeVar("T")
 S = TypeVar("S", bound=plan.Statement)
 MAX_DEPTH = 30                           # of nested statements in triggers and functions
 MAX_REPEATS = 8                          # of a statement whose routines take other locks each time
-AT_ONCE_WRITES_MAX = 1000                # of a transaction that ends in a thread that serves many clients
 RETRY_TIMEOUT_S = 10.0                   # of a statement in a transaction of its own
 
 
@@ -68,6 +66,7 @@ class Savepoint:
     name: str
     depth: int                                               # how many named ones there are, with this one
     mark: int                                                # in the transaction's writes
+    locks: LockMark
     catalog: Catalog
     settings: tuple[SessionSettings, SessionSettings | None] | None
     cursors: dict[str, Cursor]
@@ -262,26 +261,6 @@ class Session(SessionState):
         if later:
             self.build(later)
 
-    @property
-    def ends_at_once(self) -> bool:
-        """Whether a small transaction is open whose end changes nothing else in the session, and needs no other node."""
-        rows = self.all_rows
-        return rows is not None and self._owns_transaction and self._settings_before is None and not (
-            self.is_failed or self.cursors or self._later or self._temporary.are_used or rows.has_deferred_checks
-            or self.commits or self.backend.listener or self.backend.is_terminated or rows.transaction.core.routed
-            or rows.transaction.core.write_count > AT_ONCE_WRITES_MAX)
-
-    def begin_commit(self) -> tuple[int, int] | None:
-        """The first half of commit() if it `ends_at_once` and has writes: the position to await, as that of
-        TransactionCore.begin_commit(). Nothing but end_commit() may follow. None: nothing has happened."""
-        return log_commit(self._require()[0].core)
-
-    def end_commit(self, error: BaseException | None) -> None:
-        transaction, _ = self._require()
-        end_commit(transaction.core, error is None)
-        transaction.rollback()                               # it has ended, so this only releases its locks
-        self._end(error is None)
-
     def rollback(self) -> None:
         """Undoes everything since begin(); without a transaction it does nothing."""
         if self._transaction is not None:
@@ -317,8 +296,8 @@ class Session(SessionState):
         if self.is_failed:
             raise TransactionAborted
         settings = None if self._settings_before is None else (self._state(), self._settings_after)
-        return Savepoint(name, len(self._savepoints) + bool(name), transaction.core.mark(), rows.catalog, settings,
-                         dict(self.cursors), rows.constraint_modes)
+        return Savepoint(name, len(self._savepoints) + bool(name), transaction.core.mark(), transaction.mark_locks(),
+                         rows.catalog, settings, dict(self.cursors), rows.constraint_modes)
 
     def release(self, name: str) -> None:
         """Forgets a savepoint and those after it, and keeps their changes."""
@@ -329,11 +308,12 @@ class Session(SessionState):
         self.return_to(self._savepoints[self._find_savepoint(name)])
 
     def return_to(self, savepoint: Savepoint, written: int | None = None) -> None:
-        """Undoes the writes, definitions, settings, cursors and savepoints that were made since mark(). `written`: an
+        """Undoes the writes, locks, definitions, settings, cursors and savepoints since mark(). `written`: an
         earlier mark in the writes, from before this session joined."""
         transaction, rows = self._require()
         del self._savepoints[savepoint.depth:]
         transaction.core.rollback_to(savepoint.mark if written is None else written)
+        transaction.release_since(savepoint.locks)
         rows.constraint_modes = savepoint.constraint_modes
         self._set_catalog(rows, self._renewed(rows, savepoint.catalog))
         if self._settings_before is not None:

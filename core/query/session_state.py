@@ -314,6 +314,14 @@ class SessionState(SessionFields):
         return before is not None and before.values != (self.settings if after is None else after.values)
 
     @property
+    def ends_at_once(self) -> bool:
+        """Whether a transaction is open whose end changes nothing else in the session, and needs no other node."""
+        rows = self.all_rows
+        return rows is not None and self._settings_before is None and rows._pending is None and not (
+            self.is_failed or self.cursors or self._temporary.are_used or self.commits or self.backend.listener
+            or self.backend.is_terminated or rows.transaction._changes_catalog or rows.transaction.core.routed)
+
+    @property
     def has_work_at_commit(self) -> bool:
         """Whether a temporary table has an ON COMMIT action."""
         return bool(self._temporary.at_commit)

@@ -8,7 +8,7 @@ same key run one after the other, so that neither has to start again at commit.
     k1     A          B, C
     k2     B          -
 
-An owner holds its locks until `release_all`; a released lock passes to the first in its queue, so nobody can jump the
+An owner holds its locks until it releases them; a released lock passes to the first in its queue, so nobody jumps the
 queue. An owner waits for at most one key, which makes deadlocks easy to detect: starting at the holder of the key that
 an owner wants, follow "waits for the holder of" until the chain ends or returns to the owner. (The others in the queue
 add nothing, since they wait for the same holder.) The check runs before waiting and under the table's mutex, so a
@@ -20,7 +20,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from typing import Protocol
 
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError, RetryableConflict, TransactionClosed
@@ -125,6 +125,16 @@ class LockTable:
             if not self._held[owner]:
                 del self._held[owner]
             self._hand_over(lock)
+
+    def release(self, owner: LockOwner, keys: Container[bytes]) -> None:
+        """Releases those of the keys that `owner` holds."""
+        with self._mutex:
+            held = self._held.pop(owner, [])
+            if kept := [lock for lock in held if lock.key not in keys]:
+                self._held[owner] = kept
+            for lock in held:
+                if lock.key in keys:
+                    self._hand_over(lock)
 
     def watch(self, key: bytes, released: Callable[[], object]) -> bool:
         """Has `released` called when the present holder of `key` lets go of it; at once if there is none. That must

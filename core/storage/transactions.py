@@ -64,8 +64,17 @@ class LockHolder:
 
     age: int
     pid: int = 0                                         # of its session, if it has one
+    number: int = 0                                      # by which others know its claims; 0: it makes none
+    locked: dict[bytes, None] | None = None              # the rows, tables and turns that it keeps, oldest first
     turn: bytes | None = None                            # the key whose turn its running statement has
     obstacle: Obstacle | None = None                     # of its last statement, in a thread that must not wait
+
+
+class LockMark(NamedTuple):
+    """What a transaction held at a savepoint."""
+
+    key_count: int
+    claims: tuple[object, ...] | None
 
 
 class Obstacle(NamedTuple):
@@ -118,17 +127,16 @@ class KeyTransaction(Resource):
         self._holder = LockHolder(self.core.snapshot_timestamp if age is None else age)
         if prefix is not None:
             self.kv = TransactionKeyValue(self.core, prefix, self.term, self._holder)
-        self._number = 0
         self.settles = isolation == "read committed"     # each statement sees what is committed by then
         self.is_holding = False                          # also locks what it has read
         if self.settles:
             self._claim()
 
     def _claim(self) -> None:
-        self._number = next(_numbers)
+        self._holder.number = next(_numbers)
         if not self.term.is_over:                        # otherwise it can only read, and nobody waits for it
-            self._locks.acquire_new(self._holder, _end_of(self._number))
-        self.core.claim(self._number)
+            self._locks.acquire_new(self._holder, _end_of(self._holder.number))
+        self.core.claim(self._holder.number)
 
     def _begin_holding(self, function: Callable[..., Any] | None = None) -> None:
         """From now until the transaction ends, nobody else can change what its statements have read: others wait. Meant
@@ -162,9 +170,39 @@ class KeyTransaction(Resource):
         nothing, and does not affect transactions that take no lock. RetryableConflict: the wait was too long, or a
         deadlock."""
         self.core.check_open()
-        while number := self.core.engine.holder(key, self._number):
+        while number := self.core.engine.holder(key, self._holder.number):
             self._locks.wait_for(self._holder, _end_of(number), timeout_s)
         self._locks.acquire(self._holder, key, timeout_s)
+        self._keep(key)
+
+    def _keep(self, key: bytes) -> None:
+        if self._holder.locked is None:
+            self._holder.locked = {}
+        self._holder.locked[key] = None
+
+    def mark_locks(self) -> LockMark:
+        from phantomdb.core._ext.storage.claim_marks import mark_claims      # only savepoints need the module
+        return LockMark(len(self._holder.locked or ()), mark_claims(self.core))
+
+    def release_since(self, mark: LockMark) -> None:
+        """Releases the locks taken since mark_locks(), once the writes since then are undone. Those that other nodes
+        have granted last until the end."""
+        from phantomdb.core._ext.storage.claim_marks import has_claims_since, release_claims
+        holder, locks = self._holder, self._locks
+        if not isinstance(locks, LockTable) or self.term.is_over or self.is_holding or self.core.routed is not None:
+            return
+        keys = set()
+        while holder.locked and len(holder.locked) > mark.key_count:
+            keys.add(holder.locked.popitem()[0])
+        if mark.claims is not None and has_claims_since(self.core, mark.claims):
+            # Others wait for the end of its number. Under a new one, even those who are about to wait go on.
+            number = next(_numbers)
+            locks.acquire_new(holder, _end_of(number))
+            release_claims(self.core, mark.claims, number)
+            keys.add(_end_of(holder.number))
+            holder.number = number
+        if keys:
+            locks.release(holder, keys)
 
     def refresh(self) -> bool:
         """Moves the snapshot to now, if nothing has been read yet; returns whether it did."""
@@ -192,8 +230,9 @@ class KeyTransaction(Resource):
         if number > 0:
             self._wait_in_turn(number, timeout_s)
             self._renew()
-        elif number == 0:
-            self._holder.turn = None                         # it holds the key, and so the turn, until it ends
+        elif number == 0 and self._holder.turn is not None:
+            self._keep(self._holder.turn + _TURN)            # as long as it holds the key
+            self._holder.turn = None
         while number < 0 and not self._renew():              # the others' commit may not be durable yet
             time.sleep(FIRST_PAUSE_S)
         return number == 0
@@ -210,7 +249,7 @@ class KeyTransaction(Resource):
                 self._locks.acquire(self._holder, wanted + _TURN, timeout_s)
                 self._holder.turn = wanted
             except RetryableConflict as conflict:
-                if not _is_timeout(conflict) or self.core.engine.holder(wanted, self._number) == number:
+                if not _is_timeout(conflict) or self.core.engine.holder(wanted, self._holder.number) == number:
                     raise
                 return                                       # the limit is for one holder, and the queue has moved
         self._locks.wait_for(self._holder, _end_of(number), timeout_s)
@@ -218,7 +257,7 @@ class KeyTransaction(Resource):
     def _wanted_of(self, number: int) -> bytes | None:
         """A key that the statement writes and that transaction holds."""
         return next((key for key in self._unsettled_keys()
-                     if self.core.engine.holder(key, self._number) == number), None)
+                     if self.core.engine.holder(key, self._holder.number) == number), None)
 
     def note_obstacle(self, number: int) -> None:
         """Called before a fast statement is undone because that transaction is in its way."""
@@ -246,12 +285,13 @@ class KeyTransaction(Resource):
     @contextmanager
     def savepoint(self) -> Iterator[None]:
         """If the block raises, its writes are undone and the transaction continues."""
-        mark = self.core.mark()
+        mark, locks = self.core.mark(), self.mark_locks()
         try:
             yield
         except BaseException:
             if self.core.is_open:
                 self.core.rollback_to(mark)
+                self.release_since(locks)
             raise
 
     @property

@@ -125,10 +125,6 @@ class RowTransaction(RowsFields):
             self._pending = PendingChecks(self)
         return self._pending
 
-    @property
-    def has_deferred_checks(self) -> bool:
-        return self._pending is not None
-
     def check_deferred(self) -> None:
         """Called before the commit: verifies every deferred constraint. IntegrityViolation."""
         if self._pending is not None:

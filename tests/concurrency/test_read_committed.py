@@ -259,6 +259,65 @@ def test_savepoints_and_errors_take_back_what_is_theirs(db: phantomdb.Database, 
     assert db.sql("SELECT n FROM item WHERE id <= 3 ORDER BY id").fetchall() == [(1,), (0,), (5,)]
 
 
+@pytest.mark.parametrize("taking, wanting", [
+    ("UPDATE item SET n = 1 WHERE id = {}", "UPDATE item SET n = 2 WHERE id = {}"),
+    ("DELETE FROM item WHERE id = {}", "SELECT * FROM item WHERE id = {} FOR UPDATE"),
+    ("INSERT INTO item VALUES (10 + {}, 0)", "INSERT INTO item VALUES (10 + {}, 0)"),
+    ("INSERT INTO part (item) VALUES ({})", "DELETE FROM item WHERE id = {}"),
+    ("SELECT * FROM item WHERE id = {} FOR UPDATE", "UPDATE item SET n = 2 WHERE id = {}"),
+    ("SELECT * FROM item WHERE id = {} FOR UPDATE", "SELECT * FROM item WHERE id = {} FOR UPDATE")])
+def test_a_savepoint_releases_the_locks_since_then(one: SqlSession, two: SqlSession, taking: str, wanting: str) -> None:
+    one.execute(f"{taking.format(1)}; SAVEPOINT s; {taking.format(2)}; SAVEPOINT t; {taking.format(3)}")
+    waiting = Later(two, wanting.format(3))
+    one.execute("ROLLBACK TO t")
+    assert not isinstance(waiting.end(), Exception)
+    waiting = Later(two, wanting.format(2))
+    one.execute(f"{taking.format(4)}; ROLLBACK TO s")
+    assert not isinstance(waiting.end(), Exception)
+    one.execute(taking.format(5))
+    two.execute(f"SET lock_timeout = 1; {wanting.format(4)}; SAVEPOINT s")
+    for kept in (1, 5):
+        with pytest.raises(RetryableConflict, match="lock timeout"):
+            two.execute(wanting.format(kept))
+        two.execute("ROLLBACK TO s")
+    one.execute("COMMIT")
+    two.execute("COMMIT")
+
+
+@pytest.mark.parametrize("later", ["UPDATE item SET n = 2 WHERE id <= 2", "LOCK TABLE item", "TRUNCATE item, part",
+                                   "INSERT INTO item SELECT i, 0 FROM generate_series(7, 3000) AS g(i)"])
+def test_a_savepoint_keeps_a_lock_that_was_taken_again(one: SqlSession, two: SqlSession, later: str) -> None:
+    one.execute(f"UPDATE item SET n = 1 WHERE id = 1; SAVEPOINT s; {later}; ROLLBACK TO s")
+    two.execute("UPDATE item SET n = 2 WHERE id = 2; INSERT INTO item VALUES (7, 0)")
+    waiting = Later(two, "UPDATE item SET n = n + 10 WHERE id = 1 RETURNING n")
+    one.execute("COMMIT")
+    assert waiting.end().scalar() == 11
+
+
+def test_handlers_and_savepoints_of_the_program_release_locks(db: phantomdb.Database, two: SqlSession) -> None:
+    with db.transaction(isolation="read committed") as txn:
+        with pytest.raises(KeyError), txn.savepoint():
+            txn.sql("UPDATE item SET n = 1 WHERE id = 1")
+            raise KeyError
+        txn.sql("""DO $$ BEGIN UPDATE item SET n = 1 WHERE id = 2; RAISE EXCEPTION 'no';
+                   EXCEPTION WHEN others THEN UPDATE item SET n = 1 WHERE id = 3; END $$""")
+        two.execute("UPDATE item SET n = 2 WHERE id <= 2")
+        waiting = Later(two, "UPDATE item SET n = n + 10 WHERE id = 3 RETURNING n")
+    assert waiting.end().scalar() == 11
+
+
+def test_a_savepoint_keeps_the_lock_of_an_earlier_key(db: phantomdb.Database) -> None:
+    """The statement inside the savepoint is the first to claim it."""
+    with db.transaction(isolation="read committed") as txn:
+        txn.sql("SELECT 1")
+        txn.kv.put(b"key", b"first")
+        with pytest.raises(KeyError), txn.savepoint():
+            txn.sql("UPDATE item SET n = 1 WHERE id = 1")
+            raise KeyError
+        with pytest.raises(RetryableConflict), db.transaction() as other:
+            other.kv.put(b"key", b"second")
+
+
 def test_deferred_constraints(db: phantomdb.Database, one: SqlSession) -> None:
     db.sql("CREATE TABLE late (a int REFERENCES item DEFERRABLE INITIALLY DEFERRED)")
     one.execute("INSERT INTO late VALUES (70)")

@@ -1,9 +1,11 @@
 """Every node of a cluster takes PostgreSQL's clients, and notifications reach them all."""
 from __future__ import annotations
 
+import itertools
+import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Any
 
@@ -74,6 +76,53 @@ def test_a_new_leader_ends_only_sessions_that_hold_something(nodes: list[Nearby]
             assert client.execute("TABLE t").fetchall() == []
             assert [one.payload for one in client.notifies(timeout=PATIENCE_S, stop_after=1)] == ["still"]
         assert [listener.next(PATIENCE_S).payload for _ in range(2)] == ["before", "after"]
+
+
+@pytest.mark.parametrize("level", ["read committed", pytest.param("repeatable read", marks=pytest.mark.long),
+                                   pytest.param("serializable", marks=pytest.mark.long)])
+def test_no_commit_is_lost_or_denied_when_the_leader_changes(nodes: list[Nearby], level: str) -> None:
+    confirmed, unknown, has_ended = list[int](), list[int](), threading.Event()
+    numbers, leading = itertools.count(), nodes[:1]
+
+    def add(client: psycopg.Connection[Any], number: int) -> None:
+        client.execute("BEGIN")
+        client.execute("UPDATE total SET n = n + 1 WHERE id = %s", [1])
+        client.execute("INSERT INTO entry VALUES (%s)", [number])
+        try:
+            client.execute("COMMIT")
+            confirmed.append(number)
+        except psycopg.OperationalError as error:
+            if error.sqlstate in (None, "08007"):
+                unknown.append(number)
+            raise
+
+    def work() -> None:
+        while not has_ended.is_set():
+            with suppress(psycopg.OperationalError), connect(leading[-1]) as client:
+                client.execute(f"SET default_transaction_isolation = '{level}'")
+                while not has_ended.is_set():
+                    try:
+                        add(client, next(numbers))
+                    except psycopg.errors.SerializationFailure:
+                        client.rollback()
+
+    with connect(nodes[0]) as client, ThreadPoolExecutor(3) as threads:
+        client.execute("""CREATE TABLE total (id integer PRIMARY KEY, n integer); INSERT INTO total VALUES (1, 0);
+                          CREATE TABLE entry (id integer PRIMARY KEY)""")
+        workers = [threads.submit(work) for _ in range(3)]
+        try:
+            eventually(lambda: len(confirmed) > 30)
+            assert ask(nodes_at(nodes[0].address), "transfer", 2) == 2
+            leading.append(nodes[1])
+            before = len(confirmed)
+            eventually(lambda: len(confirmed) > before + 30)
+        finally:
+            has_ended.set()
+        for worker in workers:
+            worker.result()
+    with connect(nodes[1]) as client:
+        ((entries, total),) = client.execute("SELECT array_agg(id), (SELECT n FROM total) FROM entry")
+    assert set(entries) - set(unknown) == set(confirmed) and total == len(entries)
 
 
 @pytest.mark.parametrize("is_spread", [False, pytest.param(True, marks=pytest.mark.long)])

@@ -118,7 +118,9 @@ class Wire:
         self._file = self.socket.makefile("rb")
 
     def start(self, **options: str) -> list[Message]:
-        return self.ask(startup(**options))
+        answers = self.ask(startup(**options))
+        self.key = b"".join(answer.body for answer in answers if answer.letter == "K")       # for a cancel request
+        return answers
 
     def read(self) -> Message | None:
         """None: the server has closed the connection."""

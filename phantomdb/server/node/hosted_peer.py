@@ -114,6 +114,10 @@ class HostedPeer(WirePeer):
             self.take_thread()
         return None
 
+    def stop_waiting(self) -> None:
+        """Any thread may call this."""
+        self._server.soon(self.take_thread)
+
     def take_thread(self) -> None:
         data, self._blocked = self._blocked, None
         if data is not None:

@@ -7,6 +7,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
+from phantomdb.core._ext.storage.open_commits import end_commit, log_commit
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import StatementCancelled, UndefinedDatabase
@@ -15,6 +16,7 @@ from phantomdb.server.node.changes import DeferredCommit
 from phantomdb.server.scram import Exchange
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.frontend_types import RequestKind, Scram
     from phantomdb.core.query.session import Session
     from phantomdb.core.storage.term import Term
@@ -24,6 +26,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 _KINDS = {"statement": Kind.STATEMENT, "transfer": Kind.TRANSFER, "control": Kind.CONTROL}
+AT_ONCE_WRITES_MAX = 1000                # of a transaction that the loop ends
 EXACT_LOCK_S, EXACT_STATEMENT_S = 1.0, 10.0              # shorter limits leave no time for a wait without a thread
 _TERM_OVER = "the cluster's leader has changed, and what this session held is lost; connect again"
 log = logging.getLogger("phantomdb.server")
@@ -34,6 +37,7 @@ class Line(Protocol):
 
     def send_when_read(self, data: bytes, running: Cancellation | None) -> None: ...
     def wake(self) -> None: ...
+    def stop_waiting(self) -> None: ...
     def await_commit(self, position: tuple[int, int], end: Callable[[Exception | None], None]) -> None: ...
 
 
@@ -144,8 +148,7 @@ class NodeHost:
     def may_answer_at_once(self) -> bool:
         """Whether the caller's key is as it was at its last request, and this node has all commits."""
         return self._generation == self._keys.generation and self._is_near and self.ending is None and (
-            self._replica is None or self._replica.strict_ts() > 0) and (
-            self._waiting is None or not self._waiting.is_cancelled)
+            self._replica is None or self._replica.strict_ts() > 0)
 
     def take_obstacle(self) -> Obstacle | None:
         """What a change has just met in answer_at_once(), if it may wait for that without a thread."""
@@ -171,16 +174,24 @@ class NodeHost:
             self.settle()
             raise
 
-    def commit(self, done: Callable[[], object]) -> bool:
+    def _ending_core(self) -> TransactionCore | None:
+        """That of the open transaction, if the loop may end it."""
         session = self._session
-        assert session is not None
-        if (rows := session.all_rows) is None or not session.ends_at_once:
+        if session is None or (rows := session.all_rows) is None or not session.ends_at_once:
+            return None
+        core = rows.transaction.core
+        return core if core.write_count <= AT_ONCE_WRITES_MAX else None
+
+    def commit(self, done: Callable[[], object]) -> bool:
+        if (core := self._ending_core()) is None:
             return False
-        if not rows.transaction.core.write_count:            # then it is all the same
-            return self.rollback()
-        if (position := session.begin_commit()) is not None:
-            self._line.await_commit(position, partial(self._end_commit, done))
-        return position is not None
+        if not core.write_count:
+            self._end_transaction()
+        elif (position := log_commit(core)) is None:
+            return False
+        else:
+            self._line.await_commit(position, partial(self._end_commit, core, done))
+        return True
 
     def commit_after(self, change: Callable[[], T | None], done: Callable[[], object]) -> T | None:
         session = self._session
@@ -194,26 +205,28 @@ class NodeHost:
             return result
         if (position := deferred.transaction.begin_commit()) is None:
             return None
-        self._line.await_commit(position, partial(self._end_commit, done))
+        self._line.await_commit(position, partial(self._end_commit, None, done))
         return result
 
-    def _end_commit(self, done: Callable[[], object], error: Exception | None) -> None:
-        assert self._session is not None
-        if self._session.in_transaction:
-            self._session.end_commit(error)
-            self._client.set_in_transaction(False)
+    def _end_commit(self, core: TransactionCore | None, done: Callable[[], object], error: Exception | None) -> None:
+        if core is not None:
+            end_commit(core, error is None)
+            self._end_transaction()
         if error is not None:                                # in place of NotLeader, which would tell of a rollback
             self.ending = error if isinstance(error, PhantomError) else CommitUnknown()
             self._client.note("commit", self.ending.code, 0.0)
         done()
 
     def rollback(self) -> bool:
+        if may_end := self._ending_core() is not None:
+            self._end_transaction()
+        return may_end
+
+    def _end_transaction(self) -> None:
+        """Undoes what is not committed, and releases the locks."""
         assert self._session is not None
-        if not self._session.ends_at_once:
-            return False
         self._session.rollback()
         self._client.set_in_transaction(False)
-        return True
 
     # ---------------------------------------------------------------- the connection
 
@@ -226,6 +239,7 @@ class NodeHost:
     def interrupt(self) -> None:
         if (running := self._running or self._waiting) is not None:
             running.cancel()
+            self._line.stop_waiting()
 
     def end(self, reason: PhantomError) -> None:
         """Has the conversation ended with this error, as soon as its request has. Any thread may call this."""
