@@ -5,6 +5,7 @@ import posixpath
 import re
 from pathlib import Path
 
+from mkdocs.exceptions import PluginError
 from mkdocs.structure.files import File
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -15,6 +16,7 @@ OUTSIDE = {"README.md": "index.md", "CHANGELOG.md": "changelog.md", "CONTRIBUTIN
            "docs/examples/notes/index.html": "examples/notes/index.html.txt"}
 ORIGINS = {name: path for path, name in OUTSIDE.items()}
 LINK = re.compile(r"(?<=\]\()[\w./-]+(?=[#)])")
+LOADED_FROM_A_HOST = re.compile(r'<(?:link|script|img|iframe)\b[^>]*\b(?:href|src)="((?:https?:)?//[^"]*)')
 
 
 def expanded(entries: list) -> list:
@@ -60,3 +62,9 @@ def on_page_content(html, **_):
     """A table's header without words goes, and so does the backslash that lets a cell have a | in its code."""
     html = re.sub(r"<thead>\s*<tr>(\s*<th></th>)+\s*</tr>\s*</thead>", "", html)
     return re.sub(r"<td>.*?</td>", lambda cell: cell[0].replace("\\|", "|"), html)
+
+
+def on_post_page(output, page, **_):
+    """The manual works without the internet, and tells no other host who reads it."""
+    if addresses := LOADED_FROM_A_HOST.findall(output):
+        raise PluginError(f"{page.file.src_uri} loads {addresses[0]}; put the file into docs/")

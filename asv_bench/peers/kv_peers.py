@@ -330,8 +330,7 @@ def phase_main(p):
         p.record("ycsb_" + letter, *run_ycsb(e, mixes[letter], values.cycle(), budget))
     if e.ordered:
         p.record("ycsb_e", *run_ycsb(e, mixes["e"], values.cycle(), budget))
-    if e.name != "unqlite":
-        p.record("ycsb_b_2threads", *run_ycsb_threads(e, two, values, 2))
+    p.record("ycsb_b_2threads", *run_ycsb_threads(e, two, values, 2))
     p.record("overwrite", *fill(e, overwrites, values.cycle(99), args.fill_budget))
     delete = e.delete
 

@@ -142,12 +142,8 @@ def oltp(e, path, args, out):
     def insert_chunks(part):
         for c in part:
             e.insert_many(sql, c)
-    if "duckdb" in e.name:                       # 1,000 rows a second: a few chunks will do
-        measure("insert_executemany_rows", chunks[:4], insert_chunks, 1000)
-        done = sum(len(c) for c in chunks[:int(e.query("SELECT count(*) FROM item")[0][0] / 1000)])
-    else:
-        measure("insert_executemany_rows", chunks, insert_chunks, 1000)
-        done = e.query("SELECT count(*) FROM item")[0][0]
+    measure("insert_executemany_rows", chunks, insert_chunks, 1000)
+    done = e.query("SELECT count(*) FROM item")[0][0]
     rest = rows[done:]
     t = time.perf_counter()
     e.load_rows("item", rest)
