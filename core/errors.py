@@ -130,6 +130,7 @@ class NotLeader(PhantomError):
 class CommitUnknown(PhantomError):
     code = "commit_unknown"
     advice = "no majority of the cluster has confirmed the commit in time; it may take effect yet, or not at all"
+    id: str                              # set by a client of connect(), for db.outcome()
 
 
 class GroupUnavailable(PhantomError):
