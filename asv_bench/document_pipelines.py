@@ -18,7 +18,7 @@ from collections.abc import Callable
 from typing import Any
 
 import phantomdb
-from phantomdb.frontends.document import plans
+from phantomdb.frontends.document.planning import plans
 
 TAGS = ("red", "green", "blue", "white", "black")
 JOIN = [{"$lookup": {"from": "town", "localField": "town", "foreignField": "_id", "as": "town"}}, {"$unwind": "$town"}]

@@ -4,15 +4,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from phantomdb.frontends.document import (
-    accumulators,
-    expressions,
-    filters,
-    json_schema,
-    stages,
-    stages_windows,
-    update_operators,
-)
+from phantomdb.frontends.document.expressions import compiler as expressions
+from phantomdb.frontends.document.filters import compiler as filters
+from phantomdb.frontends.document.filters import json_schema
+from phantomdb.frontends.document.stages import accumulators, windows
+from phantomdb.frontends.document.stages import compiler as stages
+from phantomdb.frontends.document.updates import operators
 
 PAGE = Path(__file__).with_name("documents.md")
 MARK = "## What is there\n"
@@ -34,14 +31,14 @@ def row(title: str, names: Iterable[str], missing: Iterable[str] = ()) -> str:
 
 def rows() -> Iterator[str]:
     yield row("query operators", filters.FILTER_OPERATORS, filters.UNSUPPORTED_FILTER_OPERATORS)
-    yield row("update operators", update_operators.UPDATE_OPERATORS)
+    yield row("update operators", operators.UPDATE_OPERATORS)
     yield row("in updates", ["$", "$[]", "$[name]", "arrayFilters", "pipelines", "$each", "$slice", "$sort",
                              "$position"])
     yield row("projections", ["$", "$elemMatch", "$slice", "expressions"], ["$meta"])
     yield row("stages", stages.STAGES, stages.UNSUPPORTED)
     yield row("accumulators", accumulators.ACCUMULATORS, accumulators.UNSUPPORTED_ACCUMULATORS)
-    yield row("window functions, beside accumulators", stages_windows.WINDOW_FUNCTIONS,
-              stages_windows.UNSUPPORTED_WINDOW_FUNCTIONS)
+    yield row("window functions, beside accumulators", windows.WINDOW_FUNCTIONS,
+              windows.UNSUPPORTED_WINDOW_FUNCTIONS)
     for family, title in FAMILIES.items():
         yield row(f"expressions: {title}",
                   [operator.name for operator in expressions.OPERATORS.values() if operator.family == family])

@@ -50,7 +50,7 @@ def validator_document(text: str) -> dict[str, Any]:
 def compile_validator(text: str) -> Callable[[Mapping[str, Any]], None]:
     """The function that checks a document. PhantomError: the validator is invalid."""
     # imported by name: core is below the frontends and must not depend on them
-    validators = import_module("phantomdb.frontends.document.validators")
+    validators = import_module("phantomdb.frontends.document.filters.validators")
     check: Callable[[Mapping[str, Any]], None] = validators.Validator(validator_document(text)).check
     return check
 

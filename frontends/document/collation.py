@@ -18,15 +18,15 @@ from typing import TYPE_CHECKING, Any
 from bson import Regex
 
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported
-from phantomdb.frontends.document.filters import Filter, compile_filter
+from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:
     import duckdb
 
-    from phantomdb.frontends.document.access import Sort
-    from phantomdb.frontends.document.documents import Documents, Match
+    from phantomdb.frontends.document.indexes.access import Sort
+    from phantomdb.frontends.document.storage.documents import Documents, Match
 
 STRENGTH = 3                             # the default: case counts, too
 TEXTS_MAX = 100_000                      # texts whose keys are cached

@@ -26,26 +26,35 @@ from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.instead import COLLECTION, lead
 from phantomdb.core.query.errors import UniqueViolation
 from phantomdb.core.query.planning.counts import FEW_ROWS, row_count
-from phantomdb.frontends.document import bulk, parts
+from phantomdb.frontends.document.calls import bulk, parts
+from phantomdb.frontends.document.calls.distinct import one_of_each
+from phantomdb.frontends.document.calls.operations import Delete, FilterArgument, Insert, Outcome, Projection, Update
+from phantomdb.frontends.document.calls.runner import CollectionRunner
 from phantomdb.frontends.document.collation import collation_of, find_matches
 from phantomdb.frontends.document.cursor import (
-    CommandCursor, Cursor, SortArgument, refuse_collation, refuse_others, sort_pairs,
+    CommandCursor,
+    Cursor,
+    SortArgument,
+    refuse_collation,
+    refuse_others,
+    sort_pairs,
 )
-from phantomdb.frontends.document.distinct import one_of_each
 from phantomdb.frontends.document.errors import (
-    DuplicateKey, IndexNotFound, InvalidOptions, NamespaceExists, NamespaceNotFound,
+    DuplicateKey,
+    IndexNotFound,
+    InvalidOptions,
+    NamespaceExists,
+    NamespaceNotFound,
 )
-from phantomdb.frontends.document.filters import TRUE, compile_filter
-from phantomdb.frontends.document.index_names import ID_INDEX, generated_name
-from phantomdb.frontends.document.indexes import definition, described, existing
-from phantomdb.frontends.document.names import check_name, find, is_listed, renamed, table_in
-from phantomdb.frontends.document.operations import Delete, FilterArgument, Insert, Outcome, Projection, Update
+from phantomdb.frontends.document.filters.compiler import TRUE, compile_filter
+from phantomdb.frontends.document.indexes.definitions import definition, described, existing
+from phantomdb.frontends.document.indexes.names import ID_INDEX, generated_name
 from phantomdb.frontends.document.pipelines import Aggregation, writes
-from phantomdb.frontends.document.runner import CollectionRunner
 from phantomdb.frontends.document.sorting import Empty, path_values
-from phantomdb.frontends.document.stages import Pipeline
-from phantomdb.frontends.document.tables import ID, document_table
-from phantomdb.frontends.document.updates import quick_update
+from phantomdb.frontends.document.stages.compiler import Pipeline
+from phantomdb.frontends.document.storage.names import check_name, find, is_listed, renamed, table_in
+from phantomdb.frontends.document.storage.tables import ID, document_table
+from phantomdb.frontends.document.updates.compiler import quick_update
 from phantomdb.frontends.document.values import MISSING, Document, order_key
 from phantomdb.frontends.document.watching import ChangeStream
 

@@ -10,20 +10,20 @@ from typing import TYPE_CHECKING, Any, Protocol, Self
 
 from pymongo.errors import InvalidOperation
 
-from phantomdb.frontends.document import plans
 from phantomdb.core.instead import CURSOR, lead
 from phantomdb.frontends.document.collation import collation_of, find_matches
 from phantomdb.frontends.document.errors import CommandNotSupported
-from phantomdb.frontends.document.expression_base import CHECK
-from phantomdb.frontends.document.filters import Filter, compile_filter
+from phantomdb.frontends.document.expressions.base import CHECK
+from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
+from phantomdb.frontends.document.planning import plans
 from phantomdb.frontends.document.projections import compile_projection
-from phantomdb.frontends.document.tables import ID
+from phantomdb.frontends.document.storage.tables import ID
 from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:
     from phantomdb.core.transactions import Transaction
-    from phantomdb.frontends.document.documents import Documents
-    from phantomdb.frontends.document.runner import CollectionRunner
+    from phantomdb.frontends.document.calls.runner import CollectionRunner
+    from phantomdb.frontends.document.storage.documents import Documents
 
 SortArgument = str | Sequence[str | tuple[str, Any]] | Mapping[str, Any]
 # Arguments without effect: how servers keep and send results, and agree on an index.

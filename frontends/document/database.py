@@ -15,10 +15,10 @@ from phantomdb.frontends.document import sharding
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.cursor import refuse_collation
 from phantomdb.frontends.document.errors import CommandNotSupported, NamespaceExists, NamespaceNotFound
-from phantomdb.frontends.document.filters import compile_filter
-from phantomdb.frontends.document.names import create, find, is_listed, schemas
-from phantomdb.frontends.document.stages import Pipeline
-from phantomdb.frontends.document.validators import Validator
+from phantomdb.frontends.document.filters.compiler import compile_filter
+from phantomdb.frontends.document.filters.validators import Validator
+from phantomdb.frontends.document.stages.compiler import Pipeline
+from phantomdb.frontends.document.storage.names import create, find, is_listed, schemas
 from phantomdb.frontends.document.watching import ChangeStream
 
 if TYPE_CHECKING:

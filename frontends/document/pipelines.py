@@ -14,23 +14,29 @@ from bson import ObjectId
 from phantomdb.core._ext.rows.document_groups import Grouping
 from phantomdb.core.catalog.objects import IndexState
 from phantomdb.core.query.errors import InsufficientPrivilege, StatementTimeout
-from phantomdb.frontends.document import plans
-from phantomdb.frontends.document.access import Sort
-from phantomdb.frontends.document.documents import Documents, Match, PlainDocuments, RowDocuments
+from phantomdb.frontends.document.calls.limits import check_of, limited
 from phantomdb.frontends.document.errors import CommandNotSupported, DuplicateKey, ExpressionError
-from phantomdb.frontends.document.expression_base import CHECK
-from phantomdb.frontends.document.expressions import compile_evaluate
-from phantomdb.frontends.document.few import few_of
-from phantomdb.frontends.document.filters import Filter, compile_filter
-from phantomdb.frontends.document.limits import check_of, limited
-from phantomdb.frontends.document.names import create, table_in
-from phantomdb.frontends.document.opening import documents_of, documents_to_change
+from phantomdb.frontends.document.expressions.base import CHECK
+from phantomdb.frontends.document.expressions.compiler import compile_evaluate
+from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
+from phantomdb.frontends.document.indexes.access import Sort
 from phantomdb.frontends.document.paths import get
-from phantomdb.frontends.document.plans import PipelinePlan
-from phantomdb.frontends.document.stage_order import reordered
-from phantomdb.frontends.document.stages import Context, Pipeline, compile_pipeline, first_of_order, leading_filter
-from phantomdb.frontends.document.tables import ID, document_table
-from phantomdb.frontends.document.updates import compile_update
+from phantomdb.frontends.document.planning import plans
+from phantomdb.frontends.document.planning.few import few_of
+from phantomdb.frontends.document.planning.plans import PipelinePlan
+from phantomdb.frontends.document.stages.compiler import (
+    Context,
+    Pipeline,
+    compile_pipeline,
+    first_of_order,
+    leading_filter,
+)
+from phantomdb.frontends.document.stages.order import reordered
+from phantomdb.frontends.document.storage.documents import Documents, Match, PlainDocuments, RowDocuments
+from phantomdb.frontends.document.storage.names import create, table_in
+from phantomdb.frontends.document.storage.opening import documents_of, documents_to_change
+from phantomdb.frontends.document.storage.tables import ID, document_table
+from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document, decode_value, long, stored
 
 if TYPE_CHECKING:

@@ -12,9 +12,9 @@ from typing import Any
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, of_some_depth
-from phantomdb.frontends.document.expression_base import Evaluate, Variables, fail, is_true, need_room, size_of
-from phantomdb.frontends.document.expressions import compile_evaluate, now
-from phantomdb.frontends.document.filters import Filter, compile_filter
+from phantomdb.frontends.document.expressions.base import Evaluate, Variables, fail, is_true, need_room, size_of
+from phantomdb.frontends.document.expressions.compiler import compile_evaluate, now
+from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.values import MISSING, Document
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY
 from phantomdb.core.catalog.spreading import set_spread
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
-from phantomdb.frontends.document.names import check_name, create, find
+from phantomdb.frontends.document.storage.names import check_name, create, find
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table

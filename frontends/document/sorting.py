@@ -9,7 +9,7 @@ from typing import Any
 
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported
-from phantomdb.frontends.document.expression_base import fail
+from phantomdb.frontends.document.expressions.base import fail
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.values import MISSING, Document, order_key
 

@@ -19,12 +19,12 @@ from typing import TYPE_CHECKING, Any, Self
 from bson import Timestamp
 
 from phantomdb.core.catalog.objects import Database, Schema, Table
-from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
 from phantomdb.core.errors import SnapshotTooOld
+from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, InvalidResumeToken
-from phantomdb.frontends.document.stages import Context, Pipeline, compile_pipeline
-from phantomdb.frontends.document.tables import ID, document_table
+from phantomdb.frontends.document.stages.compiler import Context, Pipeline, compile_pipeline
+from phantomdb.frontends.document.storage.tables import ID, document_table
 from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:

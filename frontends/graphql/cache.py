@@ -17,13 +17,13 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.storage import VERSION_BYTES
 from phantomdb.core.tables.fields import KnownFields, fields_of_collection, known_fields
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, NOT_PERSISTED, RequestError
-from phantomdb.frontends.graphql.field_types import FieldTypes
+from phantomdb.frontends.graphql.fields.resolvers import Resolver
 from phantomdb.frontends.graphql.lifting import DocumentLifter, LiftedDocument
 from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.operations import Operation, Request, read_operations
-from phantomdb.frontends.graphql.resolvers import Resolver
-from phantomdb.frontends.graphql.schema import Schema
-from phantomdb.frontends.graphql.schema_base import Audience
+from phantomdb.frontends.graphql.schema.base import Audience
+from phantomdb.frontends.graphql.schema.builder import Schema
+from phantomdb.frontends.graphql.schema.field_types import FieldTypes
 from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
 
 if TYPE_CHECKING:

@@ -26,14 +26,14 @@ from phantomdb.core.query.session import StalePlan
 from phantomdb.core.query.values.parameters import own_values
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
-from phantomdb.frontends.graphql.compiler import Run
 from phantomdb.frontends.graphql.errors import MUTATION_REFUSED, NOT_SUBSCRIBED, RequestError, field_error, formatted
 from phantomdb.frontends.graphql.explain import explain_queries
+from phantomdb.frontends.graphql.fields.resolvers import CompiledResolver, resolver
 from phantomdb.frontends.graphql.lifting import with_locations
 from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.operations import CompiledOperation, Operation, Request, select_operation
-from phantomdb.frontends.graphql.resolvers import CompiledResolver, resolver
-from phantomdb.frontends.graphql.schema import Schema
+from phantomdb.frontends.graphql.planning.compiler import Run
+from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.stored import digest_of
 
 if TYPE_CHECKING:

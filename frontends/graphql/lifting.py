@@ -13,10 +13,35 @@ from itertools import accumulate
 from typing import Any, NamedTuple
 
 from graphql import (
-    ArgumentNode, DocumentNode, FloatValueNode, GraphQLError, GraphQLFloat, GraphQLFormattedError, GraphQLInt,
-    GraphQLScalarType, IntValueNode, Lexer, ListValueNode, NameNode, Node, ObjectFieldNode, OperationDefinitionNode,
-    Source, StringValueNode, TypeInfo, TypeInfoVisitor, ValueNode, VariableDefinitionNode, VariableNode, Visitor,
-    get_location, get_named_type, get_nullable_type, parse, parse_type, visit,
+    ArgumentNode,
+    DocumentNode,
+    FloatValueNode,
+    GraphQLError,
+    GraphQLFloat,
+    GraphQLFormattedError,
+    GraphQLInt,
+    GraphQLScalarType,
+    IntValueNode,
+    Lexer,
+    ListValueNode,
+    NameNode,
+    Node,
+    ObjectFieldNode,
+    OperationDefinitionNode,
+    Source,
+    StringValueNode,
+    TypeInfo,
+    TypeInfoVisitor,
+    ValueNode,
+    VariableDefinitionNode,
+    VariableNode,
+    Visitor,
+    get_location,
+    get_named_type,
+    get_nullable_type,
+    parse,
+    parse_type,
+    visit,
 )
 
 from phantomdb.core._ext.text import graphql_text
@@ -27,8 +52,8 @@ from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.values import BIGINT, NUMERIC
 from phantomdb.frontends.graphql.errors import RequestError
 from phantomdb.frontends.graphql.operations import Operation, operations_of, uses
-from phantomdb.frontends.graphql.scalars import JSON_SCALAR, scalar_of
-from phantomdb.frontends.graphql.schema import Schema
+from phantomdb.frontends.graphql.schema.builder import Schema
+from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
 
 CACHED_SHAPES = 1000                     # of one schema; also the limit for documents with variables
 SHAPE_CHARACTERS = 100_000               # the syntax trees of longer documents are large

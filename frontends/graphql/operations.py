@@ -16,28 +16,53 @@ from typing import Any, NamedTuple
 
 import msgspec
 from graphql import (
-    ArgumentNode, DirectiveNode, DocumentNode, FieldNode, FragmentDefinitionNode, GraphQLError, GraphQLObjectType,
-    GraphQLScalarType, ListValueNode, Node, ObjectValueNode, OperationDefinitionNode, OperationType, TypeInfo,
-    TypeInfoVisitor, VariableNode, Visitor, execute_sync, get_named_type, parse, type_from_ast, validate, visit,
+    ArgumentNode,
+    DirectiveNode,
+    DocumentNode,
+    FieldNode,
+    FragmentDefinitionNode,
+    GraphQLError,
+    GraphQLObjectType,
+    GraphQLScalarType,
+    ListValueNode,
+    Node,
+    ObjectValueNode,
+    OperationDefinitionNode,
+    OperationType,
+    TypeInfo,
+    TypeInfoVisitor,
+    VariableNode,
+    Visitor,
+    execute_sync,
+    get_named_type,
+    parse,
+    type_from_ast,
+    validate,
+    visit,
 )
 
-from phantomdb.core._ext.wire.json_writer import ConstantShape, ObjectShape, JsonShape
+from phantomdb.core._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import PhantomError
-from phantomdb.frontends.graphql.compiler import SCHEMA_FIELD, WHOLE_ROW, Compiler
-from phantomdb.frontends.graphql.connections import PAGE_ARGUMENTS
-from phantomdb.frontends.graphql.enums import lenient
 from phantomdb.frontends.graphql.errors import (
-    BAD_USER_INPUT, DOCUMENT_TOO_LARGE, INTROSPECTION_DISABLED, OPERATION_NOT_FOUND, PARSE_FAILED, VALIDATION_FAILED,
+    BAD_USER_INPUT,
+    DOCUMENT_TOO_LARGE,
+    INTROSPECTION_DISABLED,
+    OPERATION_NOT_FOUND,
+    PARSE_FAILED,
+    VALIDATION_FAILED,
     RequestError,
 )
 from phantomdb.frontends.graphql.explain import EXPLAIN
+from phantomdb.frontends.graphql.fields.connections import PAGE_ARGUMENTS
+from phantomdb.frontends.graphql.fields.mutations import WRITTEN_ARGUMENTS, MutationField
+from phantomdb.frontends.graphql.fields.resolvers import ComputedField, ResolverField
 from phantomdb.frontends.graphql.library import RULES, VariableValues, get_variable_values, without_suggestions
 from phantomdb.frontends.graphql.limits import Meter
-from phantomdb.frontends.graphql.mutations import WRITTEN_ARGUMENTS, MutationField
-from phantomdb.frontends.graphql.resolvers import ComputedField, ResolverField
-from phantomdb.frontends.graphql.schema import Schema
-from phantomdb.frontends.graphql.slots import with_slots
+from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD, WHOLE_ROW, Compiler
+from phantomdb.frontends.graphql.planning.slots import with_slots
+from phantomdb.frontends.graphql.schema.builder import Schema
+from phantomdb.frontends.graphql.schema.enums import lenient
 
 CACHED_FORMS = 100                       # of one operation
 _RULES = tuple(map(lenient, RULES))

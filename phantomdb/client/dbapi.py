@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, NoReturn, cast
 from phantomdb.client.pool import Pool
 from phantomdb.client.servers import target_of
 from phantomdb.client.session import RemoteSession
-from phantomdb.dbapi_connection import Connection
-from phantomdb.dbapi_errors import TRANSLATED, NotSupportedError, translated
+from phantomdb.dbapi.connection import Connection
+from phantomdb.dbapi.errors import TRANSLATED, NotSupportedError, translated
 from phantomdb.protocol.drivers import BLOCKING, Driver
 
 if TYPE_CHECKING:

@@ -23,7 +23,7 @@ from phantomdb.client.streams import EventFeed, RemoteChangeStream
 from phantomdb.client.upkeep import value_of
 from phantomdb.frontends.document.cursor import CommandCursor, Cursor
 from phantomdb.frontends.document.errors import InvalidIdField
-from phantomdb.frontends.document.names import check_name
+from phantomdb.frontends.document.storage.names import check_name
 from phantomdb.frontends.document.values import Document, InvalidDocument
 from phantomdb.protocol import answers
 from phantomdb.protocol.errors import NotSendable

@@ -15,7 +15,7 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query import errors as e
 from phantomdb.core.query.transfer import load as loading
-from phantomdb.dbapi_errors import sqlstate_of
+from phantomdb.dbapi.errors import sqlstate_of
 from phantomdb.frontends.sql.frontend import SqlSession
 
 SETUP = """

@@ -11,7 +11,7 @@ from pymongo.errors import OperationFailure
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.frontends.document import plans
+from phantomdb.frontends.document.planning import plans
 
 LONGS = {"_id": Int64(1), "n": Int64(5), "zero": Int64(0), "at": {"ns": [Int64(-1), 2]}, "int": 5}
 

@@ -14,18 +14,23 @@ from bson import Decimal128
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import (
-    RuleBasedStateMachine, initialize, invariant, precondition, rule, run_state_machine_as_test,
+    RuleBasedStateMachine,
+    initialize,
+    invariant,
+    precondition,
+    rule,
+    run_state_machine_as_test,
 )
 from pymongo.errors import DuplicateKeyError
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.document import values
+from phantomdb.frontends.document.calls.fast import FastCollection
 from phantomdb.frontends.document.errors import BadValue
-from phantomdb.frontends.document.filters import compile_filter
-from phantomdb.frontends.document.fast_collection import FastCollection
+from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.sorting import compile_sort
-from phantomdb.frontends.document.updates import compile_update
+from phantomdb.frontends.document.updates.compiler import compile_update
 
 IDS = st.sampled_from([0, 1, 2, 3, 4.0, 2.5, "a", "b", None, True, Decimal128("1.5"), {"x": 1}])
 SCALARS = st.sampled_from([0, 1, 2, 1.0, 1.5, -3, "x", "y", "", None, True, b"z", Decimal128("2")])

@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from phantomdb.frontends.document.conjuncts import has_operators, is_regex
+from phantomdb.frontends.document.filters.conjuncts import has_operators, is_regex
 from phantomdb.frontends.document.values import MISSING, is_number, number_of, order_key, type_name
 
 Test = Callable[[Any], bool]

@@ -11,10 +11,10 @@ from bson import Regex
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.frontends.document import access
-from phantomdb.frontends.document.conjuncts import fixed_start
-from phantomdb.frontends.document.filters import compile_filter
-from phantomdb.frontends.document.operations import Delete, Update
+from phantomdb.frontends.document.calls.operations import Delete, Update
+from phantomdb.frontends.document.filters.compiler import compile_filter
+from phantomdb.frontends.document.filters.conjuncts import fixed_start
+from phantomdb.frontends.document.indexes import access
 
 
 @pytest.fixture

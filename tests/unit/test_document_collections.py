@@ -16,8 +16,8 @@ from pymongo.errors import BulkWriteError, DuplicateKeyError, InvalidName, Opera
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.tables import work
-from phantomdb.frontends.document.documents import RowDocuments
 from phantomdb.frontends.document.paths import get
+from phantomdb.frontends.document.storage.documents import RowDocuments
 
 
 @pytest.fixture

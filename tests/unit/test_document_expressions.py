@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import DocumentError
-from phantomdb.frontends.document.expressions import FAMILIES, OPERATORS, UNSUPPORTED, compile_expression
+from phantomdb.frontends.document.expressions.compiler import FAMILIES, OPERATORS, UNSUPPORTED, compile_expression
 from phantomdb.frontends.document.values import MISSING
 
 MOMENT = datetime.datetime(2024, 2, 29, 13, 5, 7, 123_000)
@@ -444,7 +444,7 @@ def test_every_operator_has_an_example() -> None:
     assert set(OPERATORS) - shown == {"$rand", "$const"}
     assert 0 <= run({"$rand": {}}) < 1
     assert run({"$const": 5}) == 5
-    assert {f"expressions_{operator.family}" for operator in OPERATORS.values()} == {
+    assert {operator.family for operator in OPERATORS.values()} == {
         module.__name__.rpartition(".")[2] for module in FAMILIES
     }
 

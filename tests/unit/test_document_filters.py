@@ -18,8 +18,8 @@ from phantomdb.core._ext.rows.matcher import Matcher
 from phantomdb.core.errors import CorruptionError
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, DocumentError, InvalidRegex
-from phantomdb.frontends.document.conjuncts import Conjunct
-from phantomdb.frontends.document.filters import compile_filter
+from phantomdb.frontends.document.filters.compiler import compile_filter
+from phantomdb.frontends.document.filters.conjuncts import Conjunct
 
 INVENTORY = [
     {

@@ -13,6 +13,6 @@ def test_the_page_is_up_to_date() -> None:
 
 
 def test_the_page_names_every_expression() -> None:
-    from phantomdb.frontends.document.expressions import OPERATORS
+    from phantomdb.frontends.document.expressions.compiler import OPERATORS
     text = (DOCS / "documents.md").read_text("utf-8")
     assert [name for name in OPERATORS if f"`{name}`" not in text] == []

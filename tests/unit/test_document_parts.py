@@ -11,7 +11,7 @@ from pymongo.errors import BulkWriteError
 import phantomdb
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.frontends.document import parts
+from phantomdb.frontends.document.calls import parts
 
 COUNT = 3000                             # of 1 kB: several times what a transaction may write here
 

@@ -10,7 +10,8 @@ from bson import Decimal128
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.frontends.document import pipelines, plans
+from phantomdb.frontends.document import pipelines
+from phantomdb.frontends.document.planning import plans
 
 MATCH = {"$match": {"amount": {"$gte": 3}}}
 JOIN: list[dict[str, Any]] = [{"$lookup": {"from": "town", "localField": "town", "foreignField": "_id", "as": "town"}},

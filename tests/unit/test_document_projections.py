@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import DocumentError
-from phantomdb.frontends.document.filters import compile_filter
+from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.projections import compile_projection
 from phantomdb.frontends.document.sorting import compile_sort
 

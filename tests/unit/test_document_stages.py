@@ -14,10 +14,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from phantomdb.frontends.document import values
-from phantomdb.frontends.document.accumulators import ACCUMULATORS, UNSUPPORTED_ACCUMULATORS
 from phantomdb.frontends.document.errors import DocumentError
-from phantomdb.frontends.document.filters import compile_filter
-from phantomdb.frontends.document.stages import STAGES, UNSUPPORTED, Context, compile_pipeline, leading_filter
+from phantomdb.frontends.document.filters.compiler import compile_filter
+from phantomdb.frontends.document.stages.accumulators import ACCUMULATORS, UNSUPPORTED_ACCUMULATORS
+from phantomdb.frontends.document.stages.compiler import STAGES, UNSUPPORTED, Context, compile_pipeline, leading_filter
 
 SALES: list[dict[str, Any]] = [
     {"_id": 1, "item": "abc", "price": 10, "quantity": 2, "date": datetime.datetime(2014, 1, 1, 8), "tags": ["x", "y"]},

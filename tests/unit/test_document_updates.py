@@ -15,10 +15,10 @@ from hypothesis import strategies as st
 
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import DocumentError
-from phantomdb.frontends.document.filters import compile_filter
+from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.paths import get
-from phantomdb.frontends.document.update_operators import UPDATE_OPERATORS
-from phantomdb.frontends.document.updates import compile_update
+from phantomdb.frontends.document.updates.compiler import compile_update
+from phantomdb.frontends.document.updates.operators import UPDATE_OPERATORS
 from phantomdb.frontends.document.values import MISSING
 
 CASES: list[tuple[dict[str, Any], Any, dict[str, Any]]] = [

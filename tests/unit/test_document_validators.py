@@ -9,8 +9,12 @@ import pytest
 from bson import Decimal128, ObjectId
 
 from phantomdb.frontends.document.errors import DocumentError, DocumentValidationFailure
-from phantomdb.frontends.document.json_schema import SCHEMA_KEYWORDS, UNSUPPORTED_SCHEMA_KEYWORDS, compile_schema
-from phantomdb.frontends.document.validators import Validator
+from phantomdb.frontends.document.filters.json_schema import (
+    SCHEMA_KEYWORDS,
+    UNSUPPORTED_SCHEMA_KEYWORDS,
+    compile_schema,
+)
+from phantomdb.frontends.document.filters.validators import Validator
 
 CASES: list[tuple[dict[str, Any], list[Any], list[Any]]] = [  # schema, what is valid, what is not
     ({"bsonType": "object"}, [{}], [1, "x", []]),

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from phantomdb.frontends.document.accumulators import ACCUMULATORS
 from phantomdb.frontends.document.errors import DocumentError
-from phantomdb.frontends.document.stages import Context, compile_pipeline
-from phantomdb.frontends.document.stages_windows import UNSUPPORTED_WINDOW_FUNCTIONS, WINDOW_FUNCTIONS
+from phantomdb.frontends.document.stages.accumulators import ACCUMULATORS
+from phantomdb.frontends.document.stages.compiler import Context, compile_pipeline
+from phantomdb.frontends.document.stages.windows import UNSUPPORTED_WINDOW_FUNCTIONS, WINDOW_FUNCTIONS
 
 
 def run(pipeline: list[dict[str, Any]], source: list[dict[str, Any]]) -> list[dict[str, Any]]:

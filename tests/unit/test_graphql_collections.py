@@ -11,8 +11,8 @@ from graphql_tools import data_of, graphql_database
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.values import ANY
-from phantomdb.frontends.graphql import compiler
-from phantomdb.frontends.graphql.field_types import MANY_DOCUMENTS
+from phantomdb.frontends.graphql.planning import compiler
+from phantomdb.frontends.graphql.schema.field_types import MANY_DOCUMENTS
 
 QUERY = """query ($age: BigInt, $id: BigInt!) {
     person(where: {age: {gt: $age}}, orderBy: [{age: ASC}]) { _id name age tags }

@@ -10,9 +10,9 @@ from graphql_tools import FLIGHTS, data_of, graphql_database
 
 import phantomdb
 from phantomdb.core._ext.text import graphql_text
-from phantomdb.frontends.graphql.compiler import Compiler
 from phantomdb.frontends.graphql.lifting import DocumentLifter
 from phantomdb.frontends.graphql.limits import Limits
+from phantomdb.frontends.graphql.planning.compiler import Compiler
 
 MORE = """
 ALTER TABLE flight ADD COLUMN note jsonb;

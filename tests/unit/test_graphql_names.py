@@ -9,7 +9,7 @@ from graphql import validate_schema
 from graphql_tools import data_of, graphql_database
 
 import phantomdb
-from phantomdb.frontends.graphql.names import field_name, spelled, type_name
+from phantomdb.frontends.graphql.schema.names import field_name, spelled, type_name
 
 
 @pytest.mark.parametrize(("name", "expected"), [

@@ -8,7 +8,7 @@ from bson import ObjectId
 from graphql_tools import codes_of, data_of, graphql_database
 
 import phantomdb
-from phantomdb.frontends.graphql.slots import pack
+from phantomdb.frontends.graphql.planning.slots import pack
 
 NODE = "query ($id: ID!) { node(id: $id) { __typename _nodeId ...Thing } } fragment Thing on %s { %s }"
 

@@ -14,8 +14,8 @@ from graphql import GraphQLSchema, validate_schema
 from graphql_tools import Example, codes_of, data_of, examples, graphql_database
 
 import phantomdb
+from phantomdb.frontends.graphql.fields.resolvers import Context
 from phantomdb.frontends.graphql.limits import Limits
-from phantomdb.frontends.graphql.resolvers import Context
 
 ERRORS = """
 { flight { id }

@@ -3,7 +3,7 @@
     {"$group": {"_id": "$city", "n": {"$sum": 1}, "age": {"$avg": "$age"}}}
 
 A key that cannot be compared by its bytes, or a sum that needs more than an int or a double, raises ValueError. The
-stage then does the work itself (frontends/document/stages_groups.py).
+stage then does the work itself (frontends/document/stages/groups.py).
 """
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport int64_t, uint8_t

@@ -4,8 +4,8 @@ from typing import Any, Self
 from typing_extensions import Buffer
 
 class Matcher:
-    """A filter, built from a tree of tuples (frontends/document/filters.py). KeyError, TypeError, ValueError: the tree
-    is invalid."""
+    """A filter, built from a tree of tuples (frontends/document/filters/compiler.py). KeyError, TypeError, ValueError:
+    the tree is invalid."""
 
     def __new__(cls, tree: tuple[Any, ...]) -> Self: ...
     def matches(self, document: Buffer, identity: Buffer | None = None) -> bool:

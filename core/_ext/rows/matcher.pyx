@@ -11,7 +11,7 @@
 A path goes through arrays: a step is looked for in each element that is an object, and a number also names an element.
 If the path ends in an array, its elements are tested one by one and then the array itself, except for size, values and
 objects. An absent field is tested once, as missing. A path does not continue through elements that are not objects.
-frontends/document/filters.py builds the trees.
+frontends/document/filters/compiler.py builds the trees.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.object cimport PyObject

@@ -1,4 +1,4 @@
-"""The calls of a DB-API cursor that come with every statement. phantomdb/dbapi_connection.py has the others."""
+"""The calls of a DB-API cursor that come with every statement. phantomdb/dbapi/connection.py has the others."""
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Self, TypeVar
 
@@ -6,12 +6,12 @@ from phantomdb.core.database import Database
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.session import Session
 from phantomdb.core.values import Type
-from phantomdb.dbapi_repetition import History
+from phantomdb.dbapi.repetition import History
 
 _T = TypeVar("_T", Result, int)
 
 class KeptCalls:
-    """The base of History (phantomdb/dbapi_repetition.py), which has `recovered(error, call)`."""
+    """The base of History (phantomdb/dbapi/repetition.py), which has `recovered(error, call)`."""
 
     calls: list[tuple[Callable[[str, Any], Any], str, Any, Any]] | None      # the arguments of run(), and its result
     def run(self, execute: Callable[[str, Any], _T], operation: str, parameters: Any) -> _T:

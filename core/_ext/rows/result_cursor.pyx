@@ -1,4 +1,4 @@
-"""The calls of a DB-API cursor that come with every statement. phantomdb/dbapi_connection.py has the others."""
+"""The calls of a DB-API cursor that come with every statement. phantomdb/dbapi/connection.py has the others."""
 cimport cython
 
 from functools import partial
@@ -11,7 +11,7 @@ cdef enum:
 
 
 cdef class KeptCalls:
-    """The base of History (phantomdb/dbapi_repetition.py), which has `recovered(error, call)`."""
+    """The base of History (phantomdb/dbapi/repetition.py), which has `recovered(error, call)`."""
 
     cdef public list calls
 

@@ -16,7 +16,7 @@ import bson
 from phantomdb.core._ext.rows.document_rows import STALE
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import PhantomError
-from phantomdb.frontends.document.sizes import OPTIONS
+from phantomdb.frontends.document.storage.sizes import OPTIONS
 from phantomdb.frontends.document.watching import now
 from phantomdb.frontends.document.wire.messages import MESSAGE, sendable
 from phantomdb.frontends.document.wire.profile import profiles_of

@@ -6,11 +6,11 @@ from typing import Any
 
 from pymongo.errors import BulkWriteError
 
-from phantomdb.frontends.document import bulk
+from phantomdb.frontends.document.calls import bulk
+from phantomdb.frontends.document.calls.operations import Outcome, Update
 from phantomdb.frontends.document.collection import Collection
-from phantomdb.frontends.document.documents import Documents
 from phantomdb.frontends.document.errors import CommandNotSupported, DocumentError, FailedToParse
-from phantomdb.frontends.document.operations import Outcome, Update
+from phantomdb.frontends.document.storage.documents import Documents
 from phantomdb.frontends.document.values import MISSING, Document
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context

@@ -5,7 +5,7 @@ from typing import Any
 
 from phantomdb.frontends.document.cursor import refuse_others
 from phantomdb.frontends.document.errors import CommandNotSupported, FailedToParse, InvalidOptions
-from phantomdb.frontends.document.expressions import compile_expression
+from phantomdb.frontends.document.expressions.compiler import compile_expression
 
 # Options of sessions and of read and write concerns. Every read sees all acknowledged commits, whatever it asks for.
 _OF_SERVERS = ("lsid", "txnNumber", "autocommit", "startTransaction", "readConcern", "writeConcern", "$readPreference",

@@ -16,7 +16,7 @@ from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.roles import Role
 from phantomdb.frontends.document.errors import DocumentTooLarge
 from phantomdb.frontends.document.pipelines import writes
-from phantomdb.frontends.document.sizes import limited_sizes
+from phantomdb.frontends.document.storage.sizes import limited_sizes
 from phantomdb.frontends.document.values import Document
 from phantomdb.frontends.document.watching import now
 from phantomdb.frontends.document.wire import changes, collections, definitions, many, profile, server

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.definition import create_database
 from phantomdb.core.roles import Role
+from phantomdb.frontends.document.calls.runner import without_receipt
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.database import DocumentDatabase
-from phantomdb.frontends.document.runner import without_receipt
 from phantomdb.frontends.document.wire.cursors import FIRST_BATCH, Cursors, OpenCursor, batch_answer
 
 if TYPE_CHECKING:

@@ -10,9 +10,9 @@ from phantomdb.core.catalog.dependencies import drop_relations
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.document import sharding
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
-from phantomdb.frontends.document.filters import compile_filter
-from phantomdb.frontends.document.index_names import ID_INDEX
-from phantomdb.frontends.document.names import schemas
+from phantomdb.frontends.document.filters.compiler import compile_filter
+from phantomdb.frontends.document.indexes.names import ID_INDEX
+from phantomdb.frontends.document.storage.names import schemas
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
 

@@ -16,7 +16,7 @@ from bson.raw_bson import RawBSONDocument
 
 from phantomdb.core.errors import CorruptionError, LimitExceeded
 from phantomdb.frontends.document.errors import DocumentTooLarge
-from phantomdb.frontends.document.sizes import OPTIONS
+from phantomdb.frontends.document.storage.sizes import OPTIONS
 
 MESSAGE_BYTES_MAX = 48_000_000           # as MongoDB has it
 _BATCH_BYTES_MAX = MESSAGE_BYTES_MAX - 10_000

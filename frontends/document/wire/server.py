@@ -8,7 +8,7 @@ from bson import ObjectId
 
 from phantomdb import __version__
 from phantomdb.frontends.document.errors import BadValue
-from phantomdb.frontends.document.sizes import DOCUMENT_BYTES_MAX
+from phantomdb.frontends.document.storage.sizes import DOCUMENT_BYTES_MAX
 from phantomdb.frontends.document.wire.failures import UnsatisfiableWriteConcern
 from phantomdb.frontends.document.wire.messages import MESSAGE_BYTES_MAX
 from phantomdb.frontends.document.wire.node import Topology

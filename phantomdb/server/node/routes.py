@@ -23,7 +23,7 @@ def of_statement(sql: SqlSession, text: str, parameters: list[Any]) -> Route | N
 
 def of_collection(session: Session, name: str) -> Route | None:
     """Its only parameter is the _id."""
-    from phantomdb.frontends.document.names import find
+    from phantomdb.frontends.document.storage.names import find
     table = find(session, session.catalog, name)
     if table is None or not table.is_flexible or not is_routed(table) or table.spread_by != table.primary_key:
         return None

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import bson
 
-from phantomdb.frontends.document.sizes import OPTIONS
+from phantomdb.frontends.document.storage.sizes import OPTIONS
 from phantomdb.frontends.document.wire.messages import MESSAGE_BYTES_MAX
 from phantomdb.frontends.document.wire.node import Topology
 from phantomdb.protocol.errors import AnswerLost

@@ -1,0 +1,125 @@
+"""Many writes in one call: bulk_write() and insert_many().
+
+Outside a transaction the call is one of its own, or several if it writes too much for one (parts.py). As in MongoDB, a
+write that fails is undone alone: with `ordered` the writes before it stay, without it all others do, and BulkWriteError
+says what happened. Inside a transaction a failed call is undone as a whole, like any other call.
+"""
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+from pymongo.errors import BulkWriteError
+
+from phantomdb.core.errors import LimitExceeded, PhantomError
+from phantomdb.frontends.document.calls import parts
+from phantomdb.frontends.document.calls.operations import Delete, Insert, Operation, Update
+from phantomdb.frontends.document.calls.runner import CollectionRunner
+from phantomdb.frontends.document.errors import DocumentError
+from phantomdb.frontends.document.storage.documents import Documents, NotPlain
+from phantomdb.frontends.document.values import MISSING
+
+if TYPE_CHECKING:
+    from phantomdb.core.transactions import Transaction
+
+
+class Requests:
+    """PyMongo's operations (InsertOne, UpdateOne, ...) add themselves to it."""
+
+    def __init__(self, validates: bool, let: Any) -> None:
+        self.operations: list[Operation] = []
+        self._validates, self._let = validates, let
+
+    def add_insert(self, document: Any) -> None:
+        self.operations.append(Insert(document, self._validates))
+
+    def add_update(self, selector: Any, update: Any, multi: bool, upsert: bool | None, collation: Any = None,
+                   array_filters: Any = None, hint: Any = None, sort: Any = None) -> None:
+        self.operations.append(Update(selector, update, is_many=multi, upsert=bool(upsert), collation=collation,
+                                      array_filters=array_filters, hint=hint, sort=sort, let=self._let,
+                                      validates=self._validates))
+
+    def add_replace(self, selector: Any, replacement: Any, upsert: bool | None, collation: Any = None, hint: Any = None,
+                    sort: Any = None) -> None:
+        self.operations.append(Update(selector, replacement, is_replacement=True, upsert=bool(upsert), hint=hint,
+                                      collation=collation, sort=sort, let=self._let, validates=self._validates))
+
+    def add_delete(self, selector: Any, limit: int, collation: Any = None, hint: Any = None) -> None:
+        self.operations.append(Delete(selector, is_many=limit == 0, collation=collation, hint=hint, let=self._let))
+
+
+def run(runner: CollectionRunner, operations: Sequence[Operation], ordered: bool, session: Transaction | None
+        ) -> dict[str, Any]:
+    """PyMongo's raw result. BulkWriteError."""
+    try:
+        result = _run(runner, operations, ordered, session)
+    except LimitExceeded:
+        if runner.session(session).rows is not None:
+            raise
+        result = _in_parts(runner, operations, ordered)
+    if result["writeErrors"]:
+        raise BulkWriteError(result)
+    return result
+
+
+def _run(runner: CollectionRunner, operations: Sequence[Operation], ordered: bool, session: Transaction | None
+         ) -> dict[str, Any]:
+    """Runs the operations in one transaction. LimitExceeded."""
+    is_alone = runner.session(session).rows is None
+
+    def work(documents: Documents) -> dict[str, Any]:
+        result = _empty()
+        for index, operation in enumerate(operations):
+            mark = documents.mark()
+            try:
+                outcome = operation.run(documents)
+                documents.finish()
+            except NotPlain:
+                raise
+            except PhantomError as error:
+                if not isinstance(error, DocumentError):
+                    raise
+                details = error.details or {}
+                result["writeErrors"].append({
+                    "index": index, "code": error.code, "errmsg": details.get("errmsg"), "op": operation.shown(),
+                    **{name: details[name] for name in ("keyPattern", "keyValue", "errInfo") if name in details}})
+                if not is_alone:
+                    raise BulkWriteError(result) from error
+                documents.rollback_to(mark)
+                if ordered:
+                    break
+                continue
+            result["nInserted"] += outcome.inserted
+            result["nMatched"] += outcome.matched
+            result["nModified"] += outcome.modified
+            result["nRemoved"] += outcome.removed
+            if outcome.upserted is not MISSING:
+                result["nUpserted"] += 1
+                result["upserted"].append({"index": index, "_id": outcome.upserted})
+        return result
+
+    creates = any(operation.creates for operation in operations)
+    return runner.write(session, work, creates=creates) or _empty()
+
+
+def _in_parts(runner: CollectionRunner, operations: Sequence[Operation], ordered: bool) -> dict[str, Any]:
+    """Runs the operations in several transactions; the sum of their results."""
+    result, count = _empty(), 0
+
+    def add(part: list[Operation]) -> None:
+        nonlocal count
+        if ordered and result["writeErrors"]:
+            return
+        for name, value in _run(runner, part, ordered, None).items():
+            result[name] += value if isinstance(value, int) else [
+                {**item, "index": item["index"] + count} if "index" in item else item for item in value]
+        count += len(part)
+
+    for part in parts.parts_of(runner.session(None), operations, parts.size_of_operation):
+        parts.run_part(part, add)
+    return result
+
+
+def _empty() -> dict[str, Any]:
+    return {"writeErrors": [], "writeConcernErrors": [], "nInserted": 0, "nUpserted": 0, "nMatched": 0, "nModified": 0,
+            "nRemoved": 0, "upserted": []}

@@ -1,0 +1,51 @@
+"""The different values of a field, by an index: it jumps from each value to the next, however many documents have
+it."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from phantomdb.core._ext.rows.document_rows import ROWS
+from phantomdb.core._ext.rows.document_scan import DocumentScan
+from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core.catalog.keys import ROWS_PREFIX
+from phantomdb.core.catalog.objects import IndexState
+from phantomdb.core.tables.index_layout import ID_BYTES, IndexLayout, after
+from phantomdb.core.values import JSON_NULL
+from phantomdb.frontends.document.sorting import path_values
+from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
+from phantomdb.frontends.document.values import Document
+
+
+def one_of_each(documents: Documents, path: str) -> list[Document] | None:
+    """Documents that together have every value at the path. None: no index can tell."""
+    if not isinstance(documents, PlainDocuments) or documents.table.layout.expiry is not None:
+        return None
+    for index in documents.table.layout.indexes:
+        if index.index.state is IndexState.PUBLIC and index.index.predicate is None and index.index.is_multi_key and (
+                documents.table.index_keys(index.index)[0][0] == path):
+            try:
+                return list(_each(documents, index, tuple(path.split("."))))
+            except _Alike:
+                return None
+    return None
+
+
+class _Alike(Exception):
+    """Different values share a key: objects with the same fields in another order."""
+
+
+def _each(documents: PlainDocuments, index: IndexLayout, path: tuple[str, ...]) -> Iterator[Document]:
+    space, keys = TransactionKeySpace(documents.core, ROWS_PREFIX), index.keys
+    start, stop = keys.all_values()
+    while (entry := next(iter(space.scan(start, stop, False, 1)), None)) is not None:
+        value: Any = keys.codec.decode(entry[0], ID_BYTES)[0]
+        if isinstance(value, dict | list):
+            raise _Alike
+        start, behind = entry[0], after(keys.prefix_of((value,)))
+        scan = DocumentScan(documents.plain, documents.core, None, keys.codec, [(start, behind)])
+        while batch := scan.fetch(1, ROWS):
+            yield batch[0][2]
+            if not (value is None or value is JSON_NULL) or None in path_values(batch[0][2], path):
+                break                                  # null and a missing field share a key: read on until one is null
+        start = behind

@@ -1,0 +1,140 @@
+"""The fast path of a collection's calls, which needs neither the catalog nor a Transaction.
+
+It is valid for one version of the catalog, like the fast statements of SQL (core/query/fast/statements.py), which run
+the calls. A call that it cannot run takes the general path.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from phantomdb.core._ext.rows.document_rows import DOCUMENTS, ROWS, STALE
+from phantomdb.core._ext.rows.document_writer import DocumentWriter
+from phantomdb.core._ext.rows.writes import begin
+from phantomdb.core.catalog.objects import IndexState
+from phantomdb.core.query.fast.statements import FastChange
+from phantomdb.core.roles import Role
+from phantomdb.core.tables.rules import rules_of
+from phantomdb.frontends.document.calls.limits import check_of
+from phantomdb.frontends.document.filters.compiler import PLAIN
+from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
+from phantomdb.frontends.document.storage.sizes import check_size
+from phantomdb.frontends.document.storage.tables import ID, DocumentTable, document_table
+from phantomdb.frontends.document.values import Document
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.session import Session
+
+T = TypeVar("T")
+_ADMIN = Role.ADMIN
+FEW = 100                                # documents that one call reads
+EXACT = 1 << 53                          # from here on numbers in an index may be rounded
+
+
+class FastCollection(FastChange):
+    """The fast path of a collection whose rows the compiled code can read and write."""
+
+    __slots__ = ("_indexes", "_plain", "_writer", "documents")
+
+    def __init__(self, catalog: Catalog, documents: DocumentTable, writer: DocumentWriter) -> None:
+        super().__init__(catalog, "", True, documents.table.id, lambda _core, _work: None)
+        assert documents.plain is not None
+        self.documents, self._plain, self._writer = documents, documents.plain, writer
+        # path -> number of an index over this path alone, which has all documents
+        self._indexes: dict[str, int] = {}
+        if documents.layout.expiry is None:
+            for number, layout in enumerate(documents.layout.indexes):
+                index = layout.index
+                if len(index.columns) == 1 and index.is_multi_key and index.predicate is None and (
+                        index.state is IndexState.PUBLIC):
+                    self._indexes[documents.index_keys(index)[0][0]] = number
+
+    @classmethod
+    def of(cls, session: Session, catalog: Catalog, table: Table) -> FastCollection | None:
+        """The fast path of a collection; None: it has none."""
+        documents = document_table(session.engine, table)
+        if documents.plain is None or catalog.referencing(table.id):
+            return None
+        return cls(catalog, documents, DocumentWriter(rules_of(session.engine.tables.layouts, catalog, table.id)))
+
+    def _is_open_to(self, session: Session) -> bool:
+        """Nothing here knows of grants and policies."""
+        return session.role is _ADMIN or not (isinstance(session.role, str) or self.documents.table.has_row_security)
+
+    def write(self, session: Session, work: Callable[[Documents], T]) -> tuple[T] | None:
+        """Runs `work` in a transaction: (result,). None: nothing was changed, take the general path."""
+        if not self._is_open_to(session):
+            return None
+        changed = 0
+
+        def apply(core: TransactionCore, _parameters: Any, _rows: object = None) -> tuple[T]:
+            nonlocal changed
+            documents = PlainDocuments(core, session.engine, self.documents, session.all_rows, self._writer)
+            documents.check = check_of(session)
+            result = work(documents)
+            changed = documents.changed_count
+            return (result,)
+
+        results: tuple[T] | None = self._run(session, apply, None)
+        if results is not None:
+            session.engine.figures.note(self.table, changed)
+        return results
+
+    def find_by_id(self, session: Session, filter_: Mapping[str, Any]) -> Any:
+        """The document for {"_id": value}, or None. STALE: take the general path, for example for another filter."""
+        identity = filter_.get(ID)
+        rows = session.all_rows
+        if type(identity) not in PLAIN or len(filter_) > 1 or session.is_failed or not self._is_open_to(session) or (
+                self.documents.layout.expiry is not None or (rows is not None and not self.is_for(rows.catalog))):
+            return STALE
+        if rows is not None:
+            rows.fence(self.table)
+        return self._plain.get(None if rows is None else rows.transaction.core, identity, DOCUMENTS, self.version_row)
+
+    def change_by_id(self, session: Session, filter_: Mapping[str, Any], change: Callable[[Document], Document] | None
+                   ) -> tuple[int, int] | None:
+        """Changes the document for {"_id": value}, or deletes it: (matched, changed). None: as for write()."""
+        if type(filter_) is not dict or not self._is_open_to(session):       # the general path refuses other types
+            return None
+        identity = filter_.get(ID)
+        if len(filter_) != 1 or type(identity) not in PLAIN or self.documents.validator is not None or (
+                self.documents.layout.expiry is not None):
+            return None
+        plain, writer = self._plain, self._writer
+
+        def apply(core: TransactionCore, _parameters: Any, _rows: object = None) -> tuple[int, int]:
+            entry = plain.get(core, identity, ROWS)
+            if entry is None:
+                return 0, 0
+            row_key, data, document, _ = entry
+            if change is None:
+                writer.delete(core, row_key, data)
+                return 1, 1
+            check_size(new := change(document), document)
+            return 1, int(writer.replace(core, row_key, data, new))
+
+        counts: tuple[int, int] | None = self._run(session, apply, None)
+        if counts is not None:
+            session.engine.figures.note(self.table, counts[1])
+        return counts
+
+    def find_by_index(self, session: Session, filter_: Mapping[str, Any], most: int = FEW) -> Any:
+        """The documents for {path: value}, if an index over the path finds at most `most`. STALE: take the general
+        path."""
+        if len(filter_) != 1 or session.all_rows is not None or not self._is_open_to(session):
+            return STALE
+        (path, value), = filter_.items()
+        number = self._indexes.get(path)
+        if number is None or type(value) not in PLAIN or (isinstance(value, int) and not -EXACT < value < EXACT):
+            return STALE
+        return self._plain.equal(number, value, most, self.version_row)
+
+    def snapshot(self, session: Session) -> TransactionCore | None:
+        """A snapshot, which the caller rolls back; None: the catalog has changed, or rules concern the session."""
+        if not self._is_open_to(session):
+            return None
+        store = session.engine.store
+        return begin(store.engine, False, store.transaction_bytes, self.version_row, self.fences[0])

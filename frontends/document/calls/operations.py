@@ -1,0 +1,162 @@
+"""Single writes, for the methods of a collection and for bulk writes. Each is checked once, and runs in any
+transaction."""
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Protocol
+
+from bson import ObjectId
+from bson.raw_bson import RawBSONDocument
+
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.frontends.document.collation import collation_of, find_matches
+from phantomdb.frontends.document.cursor import SortArgument, sort_pairs
+from phantomdb.frontends.document.filters.compiler import compile_filter
+from phantomdb.frontends.document.indexes.access import AccessPath
+from phantomdb.frontends.document.projections import compile_projection
+from phantomdb.frontends.document.storage.documents import Documents, Match
+from phantomdb.frontends.document.storage.tables import ID
+from phantomdb.frontends.document.updates.compiler import Update as CompiledUpdate
+from phantomdb.frontends.document.updates.compiler import compile_update
+from phantomdb.frontends.document.values import MISSING, Document
+
+FilterArgument = Mapping[str, Any]
+Projection = Mapping[str, Any] | Sequence[str] | None
+
+
+@dataclass(slots=True)
+class Outcome:
+    """`upserted`: the _id of a document that an upsert inserted, else MISSING."""
+
+    inserted: int = 0
+    matched: int = 0
+    modified: int = 0
+    removed: int = 0
+    upserted: Any = MISSING
+    document: Document | None = None     # the result of find_one_and_...()
+
+
+class Operation(Protocol):
+    """`name` in PyMongo's details of errors; `creates`: whether it may create the collection."""
+
+    name: str
+    creates: bool
+
+    def run(self, documents: Documents) -> Outcome: ...
+    def shown(self) -> Document: ...
+
+
+class Insert:
+    name, creates = "insert", True
+
+    def __init__(self, document: Mapping[str, Any], validates: bool = True) -> None:
+        if not isinstance(document, Mapping):
+            raise TypeError("document must be an instance of dict, bson.son.SON, bson.raw_bson.RawBSONDocument, or a "
+                            "type that inherits from collections.MutableMapping")
+        self.document, self.validates = document, validates
+        self.identity: Any = None
+
+    def run(self, documents: Documents) -> Outcome:
+        document = self.document
+        if ID not in document and documents.table.table.is_flexible and not isinstance(document, RawBSONDocument):
+            document[ID] = ObjectId()                       # type: ignore[index]
+        self.identity = documents.insert(document, validates=self.validates)
+        return Outcome(inserted=1)
+
+    def shown(self) -> Document:
+        return dict(self.document)
+
+
+class Update:
+    """update_one, update_many, replace_one, find_one_and_update, find_one_and_replace."""
+
+    name = "update"
+
+    def __init__(self, filter_: FilterArgument, update: Any, *, is_many: bool = False, is_replacement: bool = False,
+                 upsert: bool = False, array_filters: Sequence[Mapping[str, Any]] | None = None,
+                 let: Mapping[str, Any] | None = None, sort: SortArgument | None = None, hint: Any = None,
+                 collation: Any = None, validates: bool = True, projection: Projection = None,
+                 gives_new: bool | None = None) -> None:
+        self.collation = collation_of(collation)
+        if self.collation is not None:
+            self.collation.check_update(update, array_filters)
+        self.source = filter_, update
+        self.is_many, self.creates = is_many, bool(upsert)
+        self.filter = compile_filter(filter_, dict(let or {}))
+        self.update: CompiledUpdate = compile_update(update, array_filters, let)
+        if self.update.is_replacement() != is_replacement or (is_replacement and not isinstance(update, Mapping)):
+            raise ValueError("replacement can not include $ operators" if is_replacement
+                             else "update only works with $ operators")
+        self.sort, self.hint = [] if sort is None else sort_pairs(sort), hint
+        self.validates, self.gives_new = validates, gives_new        # None: it returns no document
+        self.projection = compile_projection(projection)
+
+    def run(self, documents: Documents, among: AccessPath | None = None) -> Outcome:
+        """`among`: the documents to look at."""
+        outcome = Outcome()
+        limit = 0 if self.is_many else 1
+        documents.aim("update", self.source[1])
+        for match in documents.read(among, self.filter) if among is not None else find_matches(
+                documents, self.source[0], self.filter, self.collation, self.sort, limit, self.hint):
+            changed = self.update.apply(match.document, match.position)
+            if self.update.gives_all:
+                changed = documents.table.with_key_of(match.document, changed)
+            is_modified = documents.replace(match, changed, validates=self.validates)
+            outcome.modified += is_modified
+            outcome.matched += 1
+            if not self.is_many:
+                self._give(outcome, documents, changed if is_modified else None, match)
+                break
+        if not outcome.matched and self.creates:
+            document = documents.table.with_id(self.update.insert(self.filter))
+            outcome.upserted = documents.insert(document, validates=self.validates)
+            self._give(outcome, documents, document, None)
+        return outcome
+
+    def _give(self, outcome: Outcome, documents: Documents, written: Document | None, match: Match | None) -> None:
+        if self.gives_new is None:
+            return
+        old = None if match is None else match.document
+        outcome.document = document = documents.as_stored(written) if self.gives_new and written is not None else old
+        if document is not None and self.projection is not None:
+            outcome.document = self.projection.apply(document, -1 if match is None else match.position)
+
+    def shown(self) -> Document:
+        return {"q": self.source[0], "u": self.source[1], "multi": self.is_many, "upsert": self.creates}
+
+
+class Delete:
+    """delete_one, delete_many, find_one_and_delete."""
+
+    name, creates = "delete", False
+
+    def __init__(self, filter_: FilterArgument, *, is_many: bool = False, let: Mapping[str, Any] | None = None,
+                 sort: SortArgument | None = None, hint: Any = None, collation: Any = None,
+                 projection: Projection = None) -> None:
+        self.collation = collation_of(collation)
+        self.source, self.is_many = filter_, is_many
+        self.filter = compile_filter(filter_, dict(let or {}))
+        self.sort, self.hint = [] if sort is None else sort_pairs(sort), hint
+        self.projection = compile_projection(projection)
+
+    def run(self, documents: Documents, among: AccessPath | None = None) -> Outcome:
+        """`among`: the documents to look at."""
+        outcome = Outcome()
+        limit = 0 if self.is_many else 1
+        documents.aim("delete")
+        for match in documents.read(among, self.filter) if among is not None else find_matches(
+                documents, self.source, self.filter, self.collation, self.sort, limit, self.hint):
+            if not documents.remove(match):
+                if self.is_many:
+                    continue
+                break
+            outcome.removed += 1
+            if not self.is_many:
+                document = match.document
+                outcome.document = document if self.projection is None else self.projection.apply(
+                    document, match.position)
+                break
+        return outcome
+
+    def shown(self) -> Document:
+        return {"q": self.source, "limit": 0 if self.is_many else 1}

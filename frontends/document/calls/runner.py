@@ -1,0 +1,180 @@
+"""Runs the calls of a collection: in the transaction of the calling thread, in a given one, or in one of their own.
+
+    with runner.read(session) as documents: ...              the documents at one snapshot
+    runner.write(session, lambda documents: ...)             changes documents, and runs again after a conflict
+    runner.define(session, lambda core, rows, table: ...)    changes the collection itself
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from phantomdb.core._ext.rows.document_rows import STALE
+from phantomdb.core.query.errors import TransactionAborted
+from phantomdb.core.roles import Role
+from phantomdb.frontends.document.calls.fast import FastCollection
+from phantomdb.frontends.document.calls.limits import check_of
+from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
+from phantomdb.frontends.document.storage.names import create, find, table_in
+from phantomdb.frontends.document.storage.opening import documents_of, documents_to_change
+from phantomdb.frontends.document.values import Document
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.session import Session
+    from phantomdb.core.shortcuts import Reason
+    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.core.transactions import Transaction
+
+T = TypeVar("T")
+
+
+@contextmanager
+def without_receipt(session: Session) -> Iterator[None]:
+    """For a commit that prepares a change and may be repeated: the call's receipt is for the change itself."""
+    commits, session.commits = session.commits, None
+    try:
+        yield
+    finally:
+        session.commits = commits
+
+
+class Reading:
+    """The documents at one snapshot, for a `with` block; None if the collection does not exist."""
+
+    __slots__ = ("_documents", "_snapshot")
+
+    def __init__(self, documents: Documents | None, snapshot: Any) -> None:
+        self._documents, self._snapshot = documents, snapshot
+
+    def __enter__(self) -> Documents | None:
+        return self._documents
+
+    def __exit__(self, *_: object) -> None:
+        if self._snapshot is not None:
+            self._snapshot.rollback()
+
+
+class CollectionRunner:
+    """The runner of one collection. All threads may share it."""
+
+    __slots__ = ("_obstacle", "fast", "name", "session")
+
+    def __init__(self, name: str, session: Callable[[Transaction | None], Session]) -> None:
+        """`session`: returns the session in which a call runs, given the call's transaction or None."""
+        self.name, self.session = name, session
+        self.fast: FastCollection | None = None              # for the catalog that a call saw last
+        self._obstacle: Reason = "document_first_call"       # why there is none
+
+    # ---------------------------------------------------------------- reading
+
+    def read(self, transaction: Transaction | None = None, max_time_ms: int | None = None) -> Reading:
+        core = self.session(transaction)
+        rows, fast = core.all_rows, self.fast
+        snapshot: Any = None
+        documents: Documents
+        if rows is None and fast is not None and (plain := fast.snapshot(core)) is not None:
+            documents, snapshot = PlainDocuments(plain, core.engine, fast.documents), plain
+        else:
+            if rows is None:
+                snapshot = core.probe()
+                rows = core.rows_of(snapshot)
+            elif core.is_failed:
+                raise TransactionAborted
+            table = table_in(core, rows, self.name)
+            if table is None:
+                return Reading(None, snapshot)
+            self._learn(core, rows.catalog, table)
+            rows.fence(table.id)
+            documents = documents_of(core, rows, table)
+        documents.check = check_of(core, max_time_ms)
+        return Reading(documents, snapshot)
+
+    @contextmanager
+    def read_tables(self, transaction: Transaction | None = None) -> Iterator[RowTransaction]:
+        """The rows of all tables at one snapshot."""
+        core = self.session(transaction)
+        if core.all_rows is not None:
+            if core.is_failed:
+                raise TransactionAborted
+            yield core.guard(core.all_rows)
+            return
+        snapshot = core.probe()
+        try:
+            yield core.rows_of(snapshot)
+        finally:
+            snapshot.rollback()
+
+    def find_by_id(self, filter_: Mapping[str, Any]) -> Any:
+        """The document for {"_id": value}, or None. STALE: only the general path can find it."""
+        fast = self.fast
+        return STALE if fast is None else fast.find_by_id(self.session(None), filter_)
+
+    def find_few(self, filter_: Mapping[str, Any] | None) -> list[Document] | None:
+        """The documents for {path: value}, if an index finds few. None: take the general path."""
+        if not filter_ or self.fast is None:
+            return None
+        documents = self.fast.find_by_index(self.session(None), filter_)
+        return None if documents is STALE else documents
+
+    # ---------------------------------------------------------------- writing
+
+    def write(self, transaction: Transaction | None, work: Callable[[Documents], T], *, creates: bool = False
+              ) -> T | None:
+        """Runs `work` and returns its result. None: the collection does not exist, and `creates` is false."""
+        core = self.session(transaction)
+        fast = self.fast
+        if fast is not None and (results := fast.write(core, work)) is not None:
+            return results[0]
+        self.missed(core, "document_gave_up")
+
+        def run(rows: RowTransaction) -> T | None:
+            table = table_in(core, rows, self.name)
+            if table is None:
+                if not creates:
+                    return None
+                table = create(core, rows, self.name, least=Role.WRITER)
+            else:
+                self._learn(core, rows.catalog, table)
+            documents = documents_to_change(core, rows, table)
+            result = work(documents)
+            documents.finish()
+            core.engine.figures.note(table.id, documents.changed_count)
+            return result
+
+        return core.backend.run(core, "documents", f"{self.name}.write", core.run, run)
+
+    def define(self, transaction: Transaction | None, work: Callable[[Session, RowTransaction, Table], T], *,
+               creates: bool = False) -> T | None:
+        """Runs `work` with the table behind the collection and returns its result. None: as for write()."""
+        core = self.session(transaction)
+
+        def run(rows: RowTransaction) -> T | None:
+            table = table_in(core, rows, self.name)
+            if table is None and creates:
+                table = create(core, rows, self.name)
+            return None if table is None else work(core, rows, table)
+
+        return core.backend.run(core, "documents", f"{self.name}.define", core.run, run)
+
+    # ---------------------------------------------------------------- the fast path
+
+    def prepare_fast(self, core: Session) -> None:
+        """Creates the collection before the first of many documents, so that they can take the fast path."""
+        if find(core, core.catalog, self.name) is None:
+            with without_receipt(core):
+                core.backend.run(core, "documents", f"{self.name}.define", core.run, lambda rows: table_in(
+                    core, rows, self.name) or create(core, rows, self.name, least=Role.WRITER))
+        with self.read():
+            pass
+
+    def missed(self, core: Session, reason: Reason) -> None:
+        """Counts a call on the general path; `reason` holds if the collection has a fast one."""
+        core.engine.shortcuts.missed(reason if self.fast is not None else self._obstacle)
+
+    def _learn(self, core: Session, catalog: Catalog, table: Table) -> None:
+        fast = self.fast
+        if core.engine.shortcuts.are_on and (fast is None or fast.table != table.id or not fast.is_for(catalog)):
+            self.fast, self._obstacle = FastCollection.of(core, catalog, table), "document_table"

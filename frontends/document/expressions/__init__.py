@@ -1,0 +1,1 @@
+"""Aggregation expressions: their compiler, and a module for each family of operators."""

@@ -1,0 +1,1 @@
+"""Filters and validators: which documents match."""

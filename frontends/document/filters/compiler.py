@@ -1,0 +1,347 @@
+"""Checks a filter of MongoDB, and compiles it to the tree that core/_ext/rows/matcher.pyx runs.
+
+    compile_filter({"age": {"$gte": 18}, "tags": "red"})  ->  Filter: tree, matcher, conjuncts, equalities
+
+What MongoDB refuses is refused with MongoDB's number and a text that names the operator. Operators that PhantomDB does
+not have ($where, $text, the geographic ones) raise CommandNotSupported. """
+from __future__ import annotations
+
+import datetime
+import re
+from collections.abc import Callable, Iterable, Mapping
+from functools import cached_property
+from typing import Any, cast
+from uuid import UUID
+
+from bson import Int64, ObjectId
+
+from phantomdb.core._ext.dataclass import dataclass, field
+from phantomdb.core._ext.rows.matcher import Matcher
+from phantomdb.core.query import context
+from phantomdb.frontends.document import values
+from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, of_some_depth
+from phantomdb.frontends.document.expressions.base import CHECK, is_true
+from phantomdb.frontends.document.filters.conjuncts import Conjunct, FilterTerms, has_operators, is_regex, option_flags
+from phantomdb.frontends.document.operands import compile_pattern, truncated, type_mask, whole
+from phantomdb.frontends.document.values import Document, Regex
+
+Tree = tuple[Any, ...]
+Path = tuple[str, ...]
+
+# Classes of values whose key in an index only equal values have: an equality needs no further test.
+PLAIN = frozenset({int, Int64, str, bool, ObjectId, UUID, datetime.datetime})
+TRUE: Tree = ("and",)
+FALSE: Tree = ("or",)
+_NESTED_MAX = 150
+_GEOGRAPHIC = ("$geoWithin", "$geoIntersects", "$near", "$nearSphere", "$within", "$geoNear", "$maxDistance",
+               "$minDistance", "$uniqueDocs")
+_UNSUPPORTED = ("$where", "$text", "$search", "$sampleRate", *_GEOGRAPHIC)
+
+
+@dataclass
+class Filter:
+    """A checked filter."""
+
+    tree: Tree
+    conjuncts: tuple[Conjunct, ...] = ()
+    equalities: tuple[tuple[str, Any], ...] = ()        # path and value: an upsert starts with them
+    calls_python: bool = field(default=False)           # $expr, $jsonSchema, $regex: a document may take long
+    is_id: bool = field(default=False)                  # it is {"_id": value} with a value of PLAIN
+    # For each $or, the conjuncts of each clause: every match fulfils one of the clauses.
+    choices: tuple[tuple[tuple[Conjunct, ...], ...], ...] = ()
+    variables: dict[str, Any] = field(default_factory=dict)          # of $expr, read when it runs
+
+    @cached_property
+    def matcher(self) -> Matcher:
+        return Matcher(self.tree)
+
+    def matches(self, document: Document) -> bool:
+        """Whether a decoded document matches; `matcher` tests encoded ones."""
+        return self.matcher.matches(values.encode(document))
+
+    def position(self, document: Document) -> int | None:
+        """The position that Matcher.find gives; None: the document does not match."""
+        return self.matcher.find(values.encode(document))
+
+
+def compile_filter(filter_: Mapping[str, Any] | None, variables: Mapping[str, Any] | None = None) -> Filter:
+    """`variables`: of $expr (`let`), by name; they are read when the filter runs. TypeError: not a mapping. BadValue
+    and others: MongoDB refuses the filter."""
+    if filter_ is None:
+        filter_ = {}
+    if not isinstance(filter_, Mapping):
+        raise TypeError(f"filter must be an instance of dict, not {type(filter_).__name__}")
+    if len(filter_) == 1:
+        (name, value), = filter_.items()
+        if type(value) in PLAIN and type(name) is str and name[:1] != "$":
+            return Filter(("eq", tuple(name.split(".")), values.encode(value)), (Conjunct(name, "eq", value),),
+                          ((name, value),), is_id=name == "_id")
+    return _compile(filter_, variables if isinstance(variables, dict) else dict(variables or {}))
+
+
+@of_some_depth
+def _compile(filter_: Mapping[str, Any], variables: dict[str, Any]) -> Filter:
+    reader = _Reader(variables)
+    tree = reader.read(filter_, 0)
+    terms = FilterTerms(variables)
+    terms.add(filter_)
+    return Filter(tree, tuple(terms.conjuncts), tuple(terms.equalities), reader.calls_python,
+                  choices=tuple(terms.choices), variables=variables)
+
+
+# -------------------------------------------------------------------- operators
+
+def _with_lists(parts: list[Tree]) -> list[Tree]:
+    """The alternatives, with all equalities of one path merged into a list, which can be looked up."""
+    by_path: dict[Path, list[bytes]] = {}
+    for part in parts:
+        if part[0] == "eq":
+            by_path.setdefault(part[1], []).append(part[2])
+    if all(len(items) == 1 for items in by_path.values()):
+        return parts
+    lists: list[Tree] = [("in", path, _ordered(items)) for path, items in by_path.items()]
+    return [*lists, *(part for part in parts if part[0] != "eq")]
+
+
+def _ordered(items: Iterable[bytes]) -> tuple[bytes, ...]:
+    """Encoded values without duplicates, in the order that "in" needs."""
+    unique = {values.order_key(values.decode_value(item)): item for item in items}
+    return tuple(unique[key] for key in sorted(unique))
+
+
+class _Reader:
+    def __init__(self, variables: Mapping[str, Any]) -> None:
+        self.variables = variables
+        self.calls_python = False
+
+    def read(self, filter_: Mapping[str, Any], depth: int) -> Tree:
+        if depth > _NESTED_MAX:
+            raise BadValue(f"the filter is nested more than {_NESTED_MAX} deep")
+        parts = [part for name, value in filter_.items() if (part := self.member(name, value, depth)) is not None]
+        return parts[0] if len(parts) == 1 else ("and", *parts)
+
+    def member(self, name: str, value: Any, depth: int) -> Tree | None:
+        if not isinstance(name, str):
+            raise TypeError(f"a name in a filter must be str, not {type(name).__name__}")
+        if not name.startswith("$"):
+            return self.predicate(tuple(name.split(".")), value, depth)
+        if name in ("$and", "$or", "$nor"):
+            return (name[1:], *self.clauses(name, value, depth))
+        if name == "$comment":
+            return None
+        if name == "$expr":
+            return self.expression(value)
+        if name == "$jsonSchema":
+            return self.schema(value)
+        if name in ("$alwaysTrue", "$alwaysFalse"):
+            if whole(value) != 1:
+                raise BadValue(f"{name} must be an integer value of 1")
+            return TRUE if name == "$alwaysTrue" else FALSE
+        if name in _UNSUPPORTED:
+            raise CommandNotSupported(f"{name} is not supported")
+        if name in ("$ref", "$id", "$db"):
+            return self.predicate((name,), value, depth)
+        raise BadValue(f"unknown top level operator: {name}. If you have a field name that starts with a '$' symbol, "
+                       "consider using $getField or $setField.")
+
+    def clauses(self, name: str, value: Any, depth: int) -> list[Tree]:
+        if not isinstance(value, list | tuple):
+            raise BadValue(f"{name} must be an array")
+        if not value:
+            raise BadValue(f"{name}: $and/$or/$nor must be a nonempty array")
+        for item in value:
+            if not isinstance(item, Mapping):
+                raise BadValue(f"{name}: $or/$and/$nor entries need to be full objects")
+        parts = [self.read(item, depth + 1) for item in value]
+        return parts if name == "$and" else _with_lists(parts)
+
+    def expression(self, value: Any) -> Tree:
+        from phantomdb.frontends.document.expressions.compiler import compile_expression
+        self.calls_python = True
+        expression = compile_expression(value, self.variables)
+        return ("whole", lambda document: is_true(expression(document)))
+
+    def schema(self, value: Any) -> Tree:
+        from phantomdb.frontends.document.filters.json_schema import compile_schema
+        self.calls_python = True
+        test, variables = compile_schema(value), self.variables
+
+        def within(document: Document) -> bool:
+            if (limit := variables.get(CHECK)) is None:
+                return test(document)
+            with context.use(context.StatementContext(cancellation=limit)):      # its patterns read the limit there
+                return test(document)
+        return ("whole", within)
+
+    def predicate(self, path: Path, value: Any, depth: int) -> Tree:
+        if has_operators(value):
+            return self.operators(path, value, depth)
+        if is_regex(value):
+            return self.pattern(path, value)
+        return ("eq", path, values.encode(value))
+
+    def operators(self, path: Path, operators: Mapping[str, Any], depth: int) -> Tree:
+        parts: list[Tree] = []
+        for name, value in operators.items():
+            if name == "$options":
+                if "$regex" not in operators:
+                    raise BadValue("$options needs a $regex")
+                continue
+            if name == "$regex":
+                parts.append(self.regex(path, value, operators.get("$options")))
+                continue
+            if name == "$comment":
+                continue
+            method = _OPERATORS.get(name)
+            if method is None:
+                if name in _UNSUPPORTED or name.startswith("$geo"):
+                    raise CommandNotSupported(f"{name} is not supported")
+                raise BadValue(f"unknown operator: {name}")
+            parts.append(method(self, path, value, depth))
+        return parts[0] if len(parts) == 1 else ("and", *parts)
+
+    def pattern(self, path: Path, value: Any) -> Tree:
+        pattern = value.pattern if isinstance(value.pattern, str) else value.pattern.decode()
+        search, variables = compile_pattern(pattern, value.flags).search, self.variables
+        self.calls_python = True
+        return ("regex", path, lambda text: search(text, variables.get(CHECK)), values.encode(value))
+
+    # ---- comparison
+
+    def compare(self, operator: str, path: Path, value: Any) -> Tree:
+        if is_regex(value) and operator != "eq":
+            raise BadValue(f"Can't have RegEx as arg to predicate over field '{'.'.join(path)}' (${operator}).")
+        return (operator, path, values.encode(value))
+
+    def not_equal(self, path: Path, value: Any, _depth: int) -> Tree:
+        if is_regex(value):
+            raise BadValue("Can't have regex as arg to $ne.")
+        return ("not", ("eq", path, values.encode(value)))
+
+    def in_(self, path: Path, value: Any, _depth: int, name: str = "$in") -> Tree:
+        if not isinstance(value, list | tuple):
+            raise BadValue(f"{name} needs an array")
+        plain, regexes = [], []
+        for item in value:
+            if has_operators(item):
+                raise BadValue(f"cannot nest $ under {name}")
+            if is_regex(item):
+                regexes.append(self.pattern(path, item))
+            else:
+                plain.append(item)
+        tree: Tree = ("in", path, _ordered(map(values.encode, plain)))
+        return ("or", tree, *regexes) if regexes else tree
+
+    def not_in(self, path: Path, value: Any, depth: int) -> Tree:
+        return ("not", self.in_(path, value, depth, "$nin"))
+
+    # ---- element and evaluation
+
+    def exists(self, path: Path, value: Any, _depth: int) -> Tree:
+        tree: Tree = ("exists", path)
+        return tree if is_true(value) else ("not", tree)
+
+    def type_(self, path: Path, value: Any, _depth: int) -> Tree:
+        return ("type", path, type_mask(value, "$type"))
+
+    def mod(self, path: Path, value: Any, _depth: int) -> Tree:
+        if not isinstance(value, list | tuple):
+            raise BadValue("malformed mod, needs to be an array ($mod)")
+        if len(value) != 2:
+            raise BadValue(f"malformed mod, {'not enough' if len(value) < 2 else 'too many'} elements ($mod)")
+        divisor, remainder = (truncated(item) for item in value)
+        if divisor is None or remainder is None:
+            raise BadValue("malformed mod, divisor and remainder must be numbers of at most 64 bits ($mod)")
+        if divisor == 0:
+            raise BadValue("divisor cannot be 0 ($mod)")
+        return ("mod", path, divisor, remainder)
+
+    def regex(self, path: Path, value: Any, options: Any) -> Tree:
+        if options is not None and not isinstance(options, str):
+            raise BadValue("$options has to be a string")
+        if is_regex(value):
+            if options and value.flags & ~re.UNICODE:
+                raise BadValue("options set in both $regex and $options")
+            pattern, flags = value.pattern, value.flags
+        elif isinstance(value, str):
+            pattern, flags = value, 0
+        else:
+            raise BadValue("$regex has to be a string")
+        return self.pattern(path, Regex(pattern, flags | option_flags(options or "")))
+
+    def not_(self, path: Path, value: Any, depth: int) -> Tree:
+        if is_regex(value):
+            return ("not", self.pattern(path, value))
+        if not isinstance(value, Mapping):
+            raise BadValue("$not needs a regex or a document")
+        if not value:
+            raise BadValue("$not cannot be empty")
+        if not has_operators(value):
+            raise BadValue(f"unknown operator: {next(iter(value))} ($not needs operators)")
+        return ("not", self.operators(path, value, depth + 1))
+
+    # ---- arrays
+
+    def all_(self, path: Path, value: Any, depth: int) -> Tree:
+        if not isinstance(value, list | tuple):
+            raise BadValue("$all needs an array")
+        if not value:
+            return FALSE
+        are_matches = [isinstance(item, Mapping) and next(iter(item), None) == "$elemMatch" for item in value]
+        if any(are_matches):
+            if not all(are_matches) or any(len(item) > 1 for item in value):
+                raise BadValue("$all/$elemMatch has to be consistent")
+            return ("and", *(self.elements(path, item["$elemMatch"], depth + 1) for item in value))
+        for item in value:
+            if has_operators(item):
+                raise BadValue("no $ expressions in $all")
+        return ("and", *(self.pattern(path, item) if is_regex(item) else ("eq", path, values.encode(item))
+                         for item in value))
+
+    def elements(self, path: Path, value: Any, depth: int) -> Tree:
+        if not isinstance(value, Mapping):
+            raise BadValue("$elemMatch needs an Object")
+        first = next(iter(value), "")
+        if has_operators(value) and first not in ("$and", "$or", "$nor", "$expr", "$jsonSchema", "$where"):
+            return ("values", path, self.operators((), value, depth + 1))
+        if "$expr" in value or "$jsonSchema" in value:
+            raise BadValue("$expr and $jsonSchema can only be applied to the top-level document, not in $elemMatch")
+        return ("objects", path, self.read(value, depth + 1))
+
+    def size(self, path: Path, value: Any, _depth: int) -> Tree:
+        length = whole(value)
+        if length is None or length < 0:
+            raise BadValue("Failed to parse $size. Expected a non-negative whole number")
+        return ("size", path, length)
+
+    # ---- bits
+
+    def bits(self, how: str, name: str, path: Path, value: Any) -> Tree:
+        if isinstance(value, list | tuple):
+            positions = [whole(item) for item in value]
+            if any(position is None or not 0 <= position < 1 << 31 for position in positions):
+                raise BadValue(f"{name} takes bit positions that are whole numbers from 0 on")
+        elif isinstance(value, bytes):
+            positions = [8 * index + bit for index, byte in enumerate(value) for bit in range(8) if byte >> bit & 1]
+        else:
+            mask = whole(value)
+            if mask is None or mask < 0:
+                raise BadValue(f"{name} takes an array, a number, or a BinData; the number whole and not negative")
+            positions = [bit for bit in range(64) if mask >> bit & 1]
+        return ("bits", path, how, tuple(positions))
+
+
+_Method = Callable[[_Reader, Path, Any, int], Tree]
+_OPERATORS: dict[str, _Method] = {
+    **{f"${name}": cast(_Method, lambda reader, path, value, _, name=name: reader.compare(name, path, value))
+       for name in ("eq", "lt", "lte", "gt", "gte")},
+    "$ne": _Reader.not_equal, "$in": _Reader.in_, "$nin": _Reader.not_in, "$exists": _Reader.exists,
+    "$type": _Reader.type_, "$mod": _Reader.mod, "$not": _Reader.not_, "$all": _Reader.all_,
+    "$elemMatch": _Reader.elements, "$size": _Reader.size,
+    **{name: cast(_Method, lambda reader, path, value, _, how=how, name=name: reader.bits(how, name, path, value))
+       for name, how in (("$bitsAllSet", "all set"), ("$bitsAnySet", "any set"), ("$bitsAllClear", "all clear"),
+                         ("$bitsAnyClear", "any clear"))},
+}
+FILTER_OPERATORS: tuple[str, ...] = ("$and", "$or", "$nor", "$expr", "$jsonSchema", "$comment", "$alwaysTrue",
+                                     "$alwaysFalse", "$regex", "$options", *_OPERATORS)
+UNSUPPORTED_FILTER_OPERATORS = _UNSUPPORTED

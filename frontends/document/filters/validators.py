@@ -1,0 +1,37 @@
+"""Validators of collections.
+
+    Validator({"$jsonSchema": {...}}).check(document)     DocumentValidationFailure, with the rules that were broken
+"""
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from phantomdb.frontends.document.errors import DocumentValidationFailure
+from phantomdb.frontends.document.filters.compiler import compile_filter
+from phantomdb.frontends.document.filters.json_schema import Schema
+from phantomdb.frontends.document.values import Document
+
+
+class Validator:
+    """The validator of a collection: a filter, with or without $jsonSchema."""
+
+    def __init__(self, validator: Mapping[str, Any]) -> None:
+        self.filter = compile_filter(validator)
+        self.specification = dict(validator)
+        schema = validator.get("$jsonSchema")
+        self.schema = Schema(schema) if schema is not None else None
+
+    def is_valid(self, document: Document) -> bool:
+        return self.filter.matches(document)
+
+    def check(self, document: Document) -> None:
+        """DocumentValidationFailure, whose details name the rules the document breaks."""
+        if self.is_valid(document):
+            return
+        details: Document = {"operatorName": next(iter(self.specification), ""), "specifiedAs": self.specification}
+        if self.schema is not None and not self.schema.test(document):
+            details = {"operatorName": "$jsonSchema", "schemaRulesNotSatisfied": self.schema.explain(document)}
+        raise DocumentValidationFailure(details={
+            "index": 0, "code": 121, "errmsg": "Document failed validation",
+            "errInfo": {"failingDocumentId": document.get("_id"), "details": details}})

@@ -1,0 +1,328 @@
+"""The access path of a filter: by the key, through an index, or a scan of all documents.
+
+    {"city": "Rome", "age": {"$gt": 30}}  sort age      index (city, age)      1 equal, low bound, in order
+
+The core's planner chooses the index (planning/access.py): this module turns conjuncts of a filter into its terms, and
+its answer into ranges of keys. The whole filter tests each document again, so a range may be too wide, but never too
+narrow. An index that has arrays (IndexLayout.array_mark) has several entries for a document: then a range has only one
+bound, and no order.
+
+The choices are cached by the shape of filter and sort, since only the ranges depend on the values. There are no
+statistics of the values at a path: if several indexes would do, the entries of each are counted, up to a hundred, and
+the one with the fewest is taken. """
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+from phantomdb.core._ext.dataclass import dataclass, field, replace
+from phantomdb.core.catalog.objects import ColumnStatistics, Index, IndexState, Table
+from phantomdb.core.query import plan
+from phantomdb.core.query.planning.access import ENTRY_COST, START_COST, Access, Figures, candidates_for_terms
+from phantomdb.core.query.planning.access_terms import Choice, Term
+from phantomdb.core.query.planning.selectivity import fraction_of
+from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST
+from phantomdb.core.tables.index_layout import ByteRange, IndexLayout, after
+from phantomdb.core.values import ANY
+from phantomdb.frontends.document.errors import BadValue
+from phantomdb.frontends.document.filters.compiler import TRUE, Filter
+from phantomdb.frontends.document.filters.conjuncts import Conjunct
+from phantomdb.frontends.document.storage.tables import DocumentTable
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+
+Sort = Sequence[tuple[str, int]]
+_OPERATORS = {"eq": "=", "missing": "=", "in": "=", "lt": "<", "lte": "<=", "gt": ">", "gte": ">="}
+_DENIED = {"lt": ">=", "lte": ">", "gt": "<=", "gte": "<"}
+MAX_RANGES = 100_000                     # of $in; more become one scan
+RANGE_COST = 10.0                        # of starting another range, in documents read in key order
+MOST_ALIKE = 8                           # values of one path that are compared to find the rarest
+COUNTED = 100                            # entries of an index at most, to compare several indexes
+MOST_SHARE, LEAST_SHARE = 0.1, 0.001     # of the documents that a condition is assumed to match
+NATURAL = "$natural"
+
+
+@dataclass(slots=True)
+class AccessPath:
+    """How to read the documents. `index`: None for the table's own keys."""
+
+    index: IndexLayout | None = None
+    ranges: list[ByteRange] = field(default_factory=list)
+    is_reverse: bool = False
+    is_sorted: bool = False              # documents come in the requested order
+    may_repeat: bool = False             # a document may come more than once
+    planned: Access | None = None        # None: a scan of everything
+    parts: Sequence[AccessPath] = ()     # instead of all this: each gives some documents
+
+    def describe(self, table: Table) -> str:
+        """One line."""
+        return " or ".join(part.describe(table) for part in self.parts) or (self.planned or Access()).describe(table)
+
+
+@dataclass(slots=True)
+class _Candidate:
+    """An access path by the planner, for a shape of filter and sort. `share`: of the documents it reads, those that
+    match."""
+
+    access: Access
+    is_reverse: bool | None              # the direction that gives the order; None: none does
+    share: float
+
+    def cost(self, read_count: float, match_count: float, limit: int, sorts: bool) -> float:
+        """The cost, in documents read in key order, of reading `read_count` documents of which at most `match_count`
+        match; `sorts`: these must be sorted afterwards."""
+        each = ROW_COST + (1.0 if self.access.index is None else 1.0 + ENTRY_COST)
+        begun = START_COST + RANGE_COST * (math.prod(len(choice.items) for choice in self.access.choices) - 1)
+        cost = begun + read_count * each
+        share = min(self.share, max(match_count, 1.0) / max(read_count, 1.0))
+        if sorts:
+            return cost + SORT_COST * share * read_count
+        return min(cost, START_COST + each * limit / share) if limit else cost
+
+
+def choose(space: TransactionKeySpace, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any,
+           figures: Figures) -> AccessPath:
+    """The cheapest access path. BadValue: there is no index as `hint` says."""
+    if not filter_.choices or hint is not None:
+        return _single(space, table, filter_, sort, limit, hint, figures)[0]
+    # A limit may still read everything if few documents match: only a known number of matches makes it cheap.
+    best, least, most = _single(space, table, filter_, sort, 0, None, figures)
+    for clauses in filter_.choices:
+        cost, count = SORT_COST if sort else 0.0, 0.0
+        parts: list[AccessPath] = []
+        for clause in clauses:
+            access_path, own, matches = _single(
+                space, table, Filter(TRUE, (*filter_.conjuncts, *clause)), (), 0, None, figures)
+            cost += own
+            count += matches
+            parts.append(access_path)
+            if access_path.planned is None or access_path.planned.is_everything or cost >= least:
+                break
+        else:
+            best, least, most = AccessPath(parts=parts), cost, min(most, count)
+    if limit:
+        access_path, cost, _ = _single(space, table, filter_, sort, limit, None, figures, most)
+        best = access_path if cost < least else best
+    return best
+
+
+def _single(space: TransactionKeySpace, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any,
+            figures: Figures, most: float = math.inf) -> tuple[AccessPath, float, float]:
+    """(cheapest access path by one index, its cost, upper bound of the matches). `most`: a bound that is known
+    already."""
+    shape: Any = None
+    choices: list[_Candidate] | None = None
+    if hint is None and not table.has_partial_indexes:
+        shape = (*((item.path, item.operator, item.denies, _magnitude(item)) for item in filter_.conjuncts), None,
+                 *sort, limit)
+        known, choices = table.shapes.get(shape, (None, None))
+        if known is not figures:
+            choices = None
+    if choices is None:
+        choices = _choices(table, filter_, sort, limit, hint, figures)
+        if shape is not None:
+            table.shapes.put(shape, (figures, choices))
+    access_paths = [_access_path(space, table, choice, filter_.conjuncts, bool(sort)) for choice in choices]
+    if len(access_paths) == 1 and not filter_.choices and filter_.tree != TRUE:
+        return access_paths[0], 0.0, most                    # the cost is not needed
+    counts = [_read_count(table, choice, access_path, figures)
+              for choice, access_path in zip(choices, access_paths, strict=True)]
+    most = min(most, *counts)
+    costs = [choice.cost(count, most, limit, bool(sort) and not access_path.is_sorted)
+             for choice, access_path, count in zip(choices, access_paths, counts, strict=True)]
+    return access_paths[costs.index(min(costs))], min(costs), most
+
+
+def _magnitude(conjunct: Conjunct) -> int:
+    """The size class of a list: few values need another access path than many, and an empty list matches nothing."""
+    return len(conjunct.value).bit_length() if conjunct.operator == "in" else 0
+
+
+def _read_count(table: DocumentTable, choice: _Candidate, access_path: AccessPath, figures: Figures) -> float:
+    """How many documents an access path reads: counted if they are few, else estimated."""
+    if access_path.planned is None or access_path.planned.is_everything:
+        return figures.row_count
+    count = seen = 0
+    for start, stop in access_path.ranges[:COUNTED]:
+        count += sum(1 for _ in table.keys.scan(start, stop, False, COUNTED - count))
+        seen += 1
+        if count >= COUNTED:
+            break
+    if count >= COUNTED and seen == 1:                       # the count stopped inside the first range
+        return max(COUNTED * len(access_path.ranges), choice.access.read_rows)
+    return count * len(access_path.ranges) / max(1, seen)
+
+
+# -------------------------------------------------------------------- the choice
+
+class _ColumnFigures:
+    """Statistics of columns without those of fields, which would need a sample: entries of indexes are counted
+    instead."""
+
+    def __init__(self, figures: Figures) -> None:
+        self._figures, self.row_count = figures, figures.row_count
+
+    def column(self, number: int, path: tuple[str | int, ...] = ()) -> ColumnStatistics | None:
+        return None if path else self._figures.column(number)
+
+
+def _choices(table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Figures
+             ) -> list[_Candidate]:
+    """The cheapest access path, or several if the values decide."""
+    figures = _ColumnFigures(figures)
+    conditions: list[plan.Expression] = [plan.Parameter(ANY, at) for at in range(len(filter_.conjuncts))]
+    terms = []
+    for at, (conjunct, condition) in enumerate(zip(filter_.conjuncts, conditions, strict=True)):
+        if conjunct.operator == "exists" or (conjunct.denies and not table.table.is_flexible):
+            continue
+        if (field_column := table.field_column(conjunct.path)) is not None:
+            value: plan.Expression = plan.Parameter(field_column.type, at)
+            if conjunct.operator == "in":
+                value = Choice(field_column.type, (value,) * len(conjunct.value))
+            column = plan.Column(field_column.type, field_column.column)
+            operator = (_DENIED if conjunct.denies else _OPERATORS)[conjunct.operator]
+            terms.append(Term(condition, column, operator, value, field_column.path, exact=False))
+
+    def implies(index: Index) -> list[plan.Expression] | None:
+        return [] if table.covers(index, filter_) else None
+
+    accesses = candidates_for_terms(table.table, terms, conditions, implies, figures)
+    seen: set[Any] = set()
+    alike: list[Term] = []                                   # if one path must have two values, either may be rare
+    for term in terms:
+        if term.operator == "=" and len(alike) < MOST_ALIKE:
+            if (term.side, term.path) in seen:
+                alike.append(term)
+            seen.add((term.side, term.path))
+    for term in alike:
+        candidates = candidates_for_terms(table.table, [term, *terms], conditions, implies, figures)
+        accesses += [access for access in candidates if any(value is term.value for value in access.equal)]
+    for index in table.table.indexes:                        # a whole index, for its order
+        if index.state is IndexState.PUBLIC and (sort or hint is not None) and implies(index) is not None and not any(
+                access.index is index for access in accesses):
+            accesses.append(Access(index, read_rows=figures.row_count))
+    if not accesses[0].is_everything:                        # a scan may be cheaper than many keys
+        accesses.append(Access(read_rows=figures.row_count))
+    choices = [_Candidate(access, _direction(table, access, sort), _share(access, terms, conditions, figures))
+               for access in accesses]
+    if hint is not None:
+        choices = [choice for choice in choices if _is_hinted(table, choice.access.index, hint)]
+        if not choices:
+            raise BadValue(f"error processing query: hint {hint!r} does not correspond to an existing index")
+    useful = [choice for choice in choices
+              if not choice.access.is_everything or (sort and choice.is_reverse is not None)]
+    best = min(choices, key=lambda choice: choice.cost(choice.access.read_rows, figures.row_count, limit,
+                                                       bool(sort) and choice.is_reverse is None))
+    return [best] if not useful or useful == [best] else choices
+
+
+def _share(access: Access, terms: Sequence[Term], conditions: Sequence[plan.Expression], figures: Figures) -> float:
+    """The share of the documents read that match, by the conditions that the index does not serve. Each is assumed to
+    match few documents, whatever the statistics say: with a limit, the search may have to read everything."""
+    bounds = [bound.expression for bound in (access.low, access.high) if bound is not None]
+    served_by = {id(value) for value in (*access.equal, *bounds)}
+    by_condition = {id(term.condition): term for term in terms}
+    share = 1.0
+    for condition in conditions:
+        term = by_condition.get(id(condition))
+        if term is None or id(term.value) not in served_by:
+            share *= MOST_SHARE if term is None else min(MOST_SHARE, fraction_of(term, figures.column))
+    return max(share, LEAST_SHARE)
+
+
+def _is_hinted(table: DocumentTable, index: Index | None, hint: Any) -> bool:
+    if isinstance(hint, str):
+        return hint == table.index_name(index)
+    wanted = list(hint.items()) if hasattr(hint, "items") else [tuple(item) for item in hint]
+    return wanted == (table.index_keys(index)) or (index is None and wanted[0][0] == NATURAL)
+
+
+def _direction(table: DocumentTable, access: Access, sort: Sort) -> bool | None:
+    """Whether reading backwards gives the order of `sort`; None: neither direction does."""
+    if access.choices:
+        return None
+    keys = table.index_keys(access.index)
+    fixed = {path for path, _ in keys[:len(access.equal)]}
+    wanted = [item for item in sort if item[0] not in fixed]
+    available = keys[len(access.equal):]
+    if len(wanted) > len(available) or any(path != key_path or not table.is_ordered(access.index, path)
+                                           for (path, _), (key_path, _) in zip(wanted, available, strict=False)):
+        return None
+    turns = {direction != key_path for (_, direction), (_, key_path) in zip(wanted, available, strict=False)}
+    return None if len(turns) > 1 else True in turns
+
+
+# -------------------------------------------------------------------- ranges
+
+def _access_path(space: TransactionKeySpace, table: DocumentTable, choice: _Candidate, conjuncts: Sequence[Conjunct],
+                 is_sorted: bool) -> AccessPath:
+    access, layout = choice.access, table.layout
+    if access.choices:
+        access = replace(access, equal=[_as_long(value, conjuncts) for value in access.equal])
+    index = None if access.index is None else layout.index(access.index.id)
+    keys = layout.keys if index is None else index.keys
+    has_arrays = False
+    bounds = [None if bound is None else _conjunct(bound.expression, conjuncts) for bound in (access.low, access.high)]
+    low, high = (None if bound is None else bound.value for bound in bounds)
+    denied = [bound for bound in bounds if bound is not None and bound.denies]
+    if index is not None and not access.is_once:
+        has_arrays = next(iter(space.scan(index.array_mark, after(index.array_mark), False, 1)), None) is not None
+        if has_arrays and low is not None and not _is_of_one_element(*bounds):
+            high = None
+    equal = [[_value(item, conjuncts, at) for at, item in enumerate(value.items)] if isinstance(value, Choice)
+             else [_value(value, conjuncts)] for value in access.equal]
+    access_path = AccessPath(index, may_repeat=has_arrays, planned=access)
+    access_path.is_sorted = is_sorted and choice.is_reverse is not None and not has_arrays
+    access_path.is_reverse = access_path.is_sorted and bool(choice.is_reverse)
+    count = 1
+    for values in equal:
+        count *= len(values)
+    ranges: list[ByteRange] | None = []
+    if denied:
+        ranges = table.ranges_without(keys, equal, denied[0])
+        if not has_arrays and len(denied) == 2:              # in an array another element may have the other bound
+            ranges = _common(ranges, table.ranges_without(keys, equal, denied[1]))
+        if has_arrays and any(bound.is_whole for bound in denied):
+            ranges = None
+    elif count <= MAX_RANGES:
+        ranges = table.ranges(keys, equal, low, high)
+    if ranges is None or count > MAX_RANGES:                 # a value does not fit the column
+        access_path = AccessPath()
+        ranges = [layout.range()]
+    elif not equal and low is None and high is None:
+        ranges = [layout.range() if index is None else index.keys.all_values()]
+    access_path.ranges = ranges
+    if access_path.index is not None and len(ranges) > 1:    # an update may move a document into a later range
+        access_path.may_repeat = True
+    return access_path
+
+
+def _as_long(value: plan.Expression, conjuncts: Sequence[Conjunct]) -> plan.Expression:
+    """A Choice with as many items as the list of this call."""
+    if not isinstance(value, Choice) or not value.items:
+        return value
+    parameter = value.items[0]
+    assert isinstance(parameter, plan.Parameter)
+    return replace(value, items=(parameter,) * len(conjuncts[parameter.index].value))
+
+
+def _conjunct(expression: plan.Expression, conjuncts: Sequence[Conjunct]) -> Conjunct:
+    assert isinstance(expression, plan.Parameter)
+    return conjuncts[expression.index]
+
+
+def _value(expression: plan.Expression, conjuncts: Sequence[Conjunct], item: int | None = None) -> Any:
+    value = _conjunct(expression, conjuncts).value
+    return value if item is None else value[item]
+
+
+def _common(some: Sequence[ByteRange], others: Sequence[ByteRange]) -> list[ByteRange]:
+    """The intersection of two lists of ranges."""
+    return [(start, stop) for first, last in some for other_first, other_last in others
+            if (start := max(first, other_first)) < (stop := min(last, other_last))]
+
+
+def _is_of_one_element(low: Conjunct | None, high: Conjunct | None) -> bool:
+    return low is not None and high is not None and low.element == high.element != 0

@@ -1,0 +1,137 @@
+"""Indexes by PyMongo's names and options, over paths of a collection or columns of a SQL table: from the arguments of
+create_index() to a definition for the catalog, and back to what list_indexes() returns."""
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from bson.json_util import RELAXED_JSON_OPTIONS, dumps
+
+from phantomdb.core._ext.values.document import encode
+from phantomdb.core.catalog.constraints import IndexDefinition
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY, IndexColumn, StoredExpression
+from phantomdb.core.query import plan
+from phantomdb.core.query.functions.documents import NAME
+from phantomdb.core.values import ANY, BOOL, BYTES, JSON
+from phantomdb.frontends.document.errors import (
+    BadValue,
+    CannotCreateIndex,
+    CommandNotSupported,
+    IndexKeySpecsConflict,
+    IndexOptionsConflict,
+)
+from phantomdb.frontends.document.filters.compiler import Tree, compile_filter
+from phantomdb.frontends.document.indexes.names import ID_INDEX, generated_name, stored_name
+from phantomdb.frontends.document.indexes.partial import SPARSE, filter_of
+from phantomdb.frontends.document.storage.tables import DocumentTable
+from phantomdb.frontends.document.values import Document
+
+_KNOWN = {"name", "key", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds"}
+_IDENTITY = ("unique", "sparse", "partialFilterExpression")      # they distinguish indexes over the same keys
+_WITHOUT_EFFECT = {"background", "v", "comment", "commitQuorum", "maxTimeMS"}
+
+
+def definition(table: DocumentTable, document: Mapping[str, Any]) -> IndexDefinition:
+    """The definition of IndexModel.document. CommandNotSupported: an option or kind is not supported."""
+    keys = list(document["key"].items())
+    for option, value in document.items():
+        if option not in _KNOWN and option not in _WITHOUT_EFFECT and value not in (None, False):
+            raise CommandNotSupported(f"create_index: the option {option} is not supported")
+    columns = []
+    for path, direction in keys:
+        if direction not in (1, -1) or isinstance(direction, bool):
+            raise CommandNotSupported(f"create_index: an index of the kind {direction!r} is not supported ({path})")
+        if "$" in path or not all(path.split(".")):
+            raise CommandNotSupported(f"create_index: the path {path!r} is not supported")
+        field_column = table.field_column(path)
+        if field_column is None:
+            raise CannotCreateIndex(f"there can be no index over {path!r}: it is not a field of the table, or it is a "
+                                    "position in an array")
+        is_down = direction < 0
+        columns.append(IndexColumn(field_column.column, path=field_column.path, is_descending=is_down,
+                                   nulls_first=not is_down))
+    name = document.get("name") or generated_name(keys)
+    tree, text = _predicate(document, [path for path, _ in keys])
+    if tree is not None and not table.table.is_flexible:
+        raise CommandNotSupported("create_index: use CREATE INDEX ... WHERE for a partial index of a SQL table")
+    return IndexDefinition(
+        tuple(columns), stored_name(table.table.name, name, keys), is_unique=bool(document.get("unique")),
+        nulls_distinct=not table.table.is_flexible, predicate=None if tree is None else _condition(table, tree, text),
+        is_multi_key=table.table.is_flexible, ttl_s=_seconds(document.get("expireAfterSeconds"), len(keys)))
+
+
+def _seconds(seconds: Any, count: int) -> float | None:
+    """The option expireAfterSeconds. `count`: of the index's fields."""
+    if seconds is not None and (not isinstance(seconds, int | float) or isinstance(seconds, bool) or not seconds >= 0):
+        raise CannotCreateIndex("expireAfterSeconds must be a number that is not negative")
+    if seconds is not None and count > 1:
+        raise CannotCreateIndex("TTL indexes are single-field indexes, compound indexes do not support TTL")
+    return None if seconds is None else float(seconds)
+
+
+def _predicate(document: Mapping[str, Any], paths: list[str]) -> tuple[Tree | None, str]:
+    partial = document.get("partialFilterExpression")
+    if document.get("sparse"):
+        if partial is not None:
+            raise CannotCreateIndex('cannot mix "partialFilterExpression" and "sparse" options')
+        return ("or", *(("exists", tuple(path.split("."))) for path in paths)), SPARSE
+    if partial is None:
+        return None, ""
+    if not isinstance(partial, Mapping):
+        raise BadValue("partialFilterExpression must be an object")
+    return compile_filter(partial).tree, dumps(partial, json_options=RELAXED_JSON_OPTIONS)
+
+
+def _condition(table: DocumentTable, tree: Tree, text: str) -> StoredExpression:
+    identity, fields = table.table.columns
+    try:
+        encoded = encode(tree)
+    except TypeError:
+        raise CannotCreateIndex("partialFilterExpression compares values only: no $regex, $expr or $jsonSchema"
+                                ) from None
+    return StoredExpression(text, plan.Call(BOOL, NAME, (
+        plan.Column(ANY, identity.id, identity.name), plan.Column(JSON, fields.id, fields.name),
+        plan.Literal(BYTES, encoded))))
+
+
+def existing(table: DocumentTable, document: Mapping[str, Any]) -> str | None:
+    """The name of an existing index that equals `document`. IndexKeySpecsConflict, IndexOptionsConflict."""
+    keys = list(document["key"].items())
+    if keys == [(FLEXIBLE_KEY, 1)]:
+        return ID_INDEX
+    wanted = {option: document[option] for option in _KNOWN - {"key"} if document.get(option) not in (None, False)}
+    existing = described(table)
+    for index in sorted(existing, key=lambda index: index["name"] != wanted["name"]):    # the one of that name first
+        is_named = index["name"] == wanted["name"]
+        if list(index["key"].items()) != keys or any(index.get(option) != wanted.get(option) for option in _IDENTITY):
+            if is_named:
+                raise IndexKeySpecsConflict("An existing index has the same name as the requested index: "
+                                            f"{index['name']}. Drop it first, or give another name")
+            continue
+        is_same = index.get("expireAfterSeconds") == wanted.get("expireAfterSeconds")
+        if is_named and is_same:
+            return str(index["name"])
+        names = "the same name" if is_named else "a different name"
+        raise IndexOptionsConflict(f"An equivalent index already exists with {names}"
+                                   f"{'' if is_same else ' and other options'}: {index['name']}")
+    return None
+
+
+def described(table: DocumentTable) -> list[Document]:
+    """The indexes as list_indexes() gives them."""
+    documents: list[Document] = []
+    if not table.layout.has_hidden_key:
+        documents.append({"v": 2, "key": dict(table.index_keys(None)), "name": ID_INDEX})
+    for index in table.table.indexes:
+        document: Document = {"v": 2, "key": dict(table.index_keys(index)), "name": table.index_name(index)}
+        if index.is_unique:
+            document["unique"] = True
+        if index.predicate is not None:
+            if index.predicate.text == SPARSE:
+                document["sparse"] = True
+            else:
+                document["partialFilterExpression"] = filter_of(index.predicate.text)
+        if index.ttl_s is not None:
+            document["expireAfterSeconds"] = index.ttl_s if index.ttl_s % 1 else int(index.ttl_s)
+        documents.append(document)
+    return documents

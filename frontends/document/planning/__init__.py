@@ -1,0 +1,1 @@
+"""Pipelines that run as plans of the core, or over few documents."""

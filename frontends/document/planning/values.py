@@ -1,0 +1,308 @@
+"""Values and documents in a plan: what a path of a document is bound to in the rows of a node.
+
+    [{"$match": ...}, {"$set": {"year": {"$year": "$at"}}}, {"$group": {"_id": "$year", "n": {"$sum": 1}}}, ...]
+       StoredObject             ObjectShape(year: Value | StoredObject)             ObjectShape(_id: Value, n: Value)
+
+A plan has only NULL; documents have null, which is a value, and missing fields. `Value.absence` says what a NULL stands
+for. If the difference matters and is unknown, `must be there` ends the plan at the first such row.
+
+A field with ints and doubles has doubles in the plan, and `Value.is_int` says which of them are ints. A field
+with longs has ints in the plan, and `Value.is_long` says which of them are longs.
+"""
+from __future__ import annotations
+
+import datetime
+import math
+from collections.abc import Mapping, Sequence
+from enum import Enum
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
+
+from phantomdb.core._ext.dataclass import dataclass, field, replace
+from phantomdb.core._ext.values.field_path import EXACT, LONG, NUMBER
+from phantomdb.core.query import plan
+from phantomdb.core.values import BIGINT, BOOL, DOUBLE, TEXT, TIMESTAMP, TIMESTAMPTZ, Kind, Type
+from phantomdb.frontends.document.storage.tables import ID
+from phantomdb.frontends.document.values import ObjectId, is_long
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.builder import Builder
+    from phantomdb.core.tables.fields import KnownFields
+
+OBJECT_ID = Type(Kind.OBJECT_ID)
+TYPES = (BIGINT, DOUBLE, TEXT, BOOL, TIMESTAMPTZ, OBJECT_ID)
+NUMBERS = (BIGINT, DOUBLE)
+MAX_EXACT_INT = 1 << 53                  # beyond, a comparison with a float is not exact
+NAN = plan.Literal(DOUBLE, math.nan)
+
+
+class NotPlanned(Exception):
+    """No plan can do this: the stages have to run document by document."""
+
+
+class Absence(Enum):
+    """What a NULL stands for."""
+
+    NULL = "null"
+    EITHER = "null, or nothing"
+
+
+@dataclass(frozen=True, slots=True)
+class Value:
+    """`absence` None: never NULL. `is_int`: whether a double stands for an int, for each row; None: never. `is_long`:
+    likewise, whether an int is a long whatever its size."""
+
+    expression: plan.Expression
+    absence: Absence | None = Absence.NULL
+    is_int: plan.Expression | None = None
+    is_long: plan.Expression | None = None
+
+    @property
+    def type(self) -> Type:
+        return self.expression.type
+
+
+class Mixed(NamedTuple):
+    """The paths at which a plan has met numbers of another kind than it expected."""
+
+    longs: frozenset[tuple[str, ...]] = frozenset()          # read as ints and longs, unless they are known as doubles
+    doubles: frozenset[tuple[str, ...]] = frozenset()        # that has failed too: read as ints and doubles
+
+    def after(self, path: tuple[str, ...]) -> Mixed | None:
+        """What to try after another mismatch at the path; None: nothing is left."""
+        if path not in self.longs:
+            return self._replace(longs=self.longs | {path})
+        return None if path in self.doubles else self._replace(doubles=self.doubles | {path})
+
+
+@dataclass(frozen=True, slots=True)
+class StoredObject:
+    """The object at `path` in the documents of a scan; (): the whole document."""
+
+    key: plan.Column
+    fields: plan.Column
+    known: KnownFields
+    mixed: Mixed = Mixed()
+    path: tuple[str, ...] = ()
+
+    def value(self) -> Value:
+        known = self.known.find(*self.path)
+        if known is None or known.type not in TYPES or any(name.isdigit() for name in self.path[1:]):
+            raise NotPlanned
+        is_long = plan.Field(BOOL, self.fields, self.path, LONG) if known.type == BIGINT else None
+        if self.path == (ID,):                               # one that is a long is among the fields, too
+            key = plan.Field(known.type, self.key, (), EXACT if is_long is None else LONG)
+            return Value(key, Absence.EITHER, None, is_long)
+        if self.path not in self.mixed.longs:
+            return Value(plan.Field(known.type, self.fields, self.path, EXACT), Absence.EITHER)
+        if known.type not in NUMBERS:
+            raise NotPlanned
+        if is_long is not None and self.path not in self.mixed.doubles:
+            return Value(plan.Field(BIGINT, self.fields, self.path, LONG), Absence.EITHER, None, is_long)
+        return Value(plan.Field(DOUBLE, self.fields, self.path, NUMBER), Absence.EITHER,
+                     plan.Field(BOOL, self.fields, self.path, NUMBER))
+
+
+@dataclass(frozen=True, slots=True)
+class LookupMatches:
+    """The array of matches of a $lookup, which only $unwind can use."""
+
+    table: Table
+    known: KnownFields
+    local: Value
+    path: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class ObjectShape:
+    """An object with these `members`; others come from `rest`, if there is one."""
+
+    members: Mapping[str, Binding | None] = field(default_factory=dict)      # None: a plan does not have the value
+    rest: StoredObject | None = None
+
+    def with_members(self, members: Mapping[str, Binding | None]) -> ObjectShape:
+        return replace(self, members={**self.members, **members})
+
+
+Binding = Value | StoredObject | LookupMatches | ObjectShape
+
+
+def find(binding: Binding | None, steps: Sequence[str]) -> Binding:
+    """What a path is bound to. NotPlanned: a plan does not have it."""
+    for name in steps:
+        if isinstance(binding, ObjectShape) and name in binding.members:
+            binding = binding.members[name]
+            continue
+        if isinstance(binding, ObjectShape):
+            binding = binding.rest
+        if not isinstance(binding, StoredObject):
+            raise NotPlanned
+        binding = replace(binding, path=(*binding.path, name))
+    if binding is None:
+        raise NotPlanned
+    return binding
+
+
+def value_at(binding: Binding, path: str) -> Value:
+    target = find(binding, path.split("."))
+    if isinstance(target, StoredObject):
+        return target.value()
+    if not isinstance(target, Value):
+        raise NotPlanned
+    return target
+
+
+def constant(value: Any) -> Value:
+    """A constant of a pipeline."""
+    match value:
+        case bool():
+            return Value(plan.Literal(BOOL, value), None)
+        case int() if abs(value) < MAX_EXACT_INT:
+            return Value(plan.Literal(BIGINT, int(value)), None, None, plan.TRUE if is_long(value) else None)
+        case float() if math.isfinite(value):
+            return Value(plan.Literal(DOUBLE, value), None)
+        case str() if type(value) is str:
+            return Value(plan.Literal(TEXT, value), None)
+        case ObjectId():
+            return Value(plan.Literal(OBJECT_ID, cast(Any, value)), None)
+        case datetime.datetime() if value.microsecond % 1000 == 0:
+            return Value(plan.Literal(TIMESTAMPTZ, value if value.tzinfo else value.replace(tzinfo=datetime.UTC)), None)
+    raise NotPlanned
+
+
+class ValueSemantics:
+    """Expressions of a plan that compare values as documents do. For documents NaN is the least number, in a plan the
+    greatest; null comes before all other values, and a missing value before null."""
+
+    def __init__(self, builder: Builder) -> None:
+        self.builder = builder
+        self._sizes: dict[int, tuple[plan.Expression, int]] = {}             # by id, with the expression itself
+
+    def call(self, name: str, *arguments: plan.Expression) -> plan.Expression:
+        return self.builder.call(name, list(arguments))
+
+    def there(self, value: Value) -> plan.Expression:
+        """The value, never NULL: a row in which it is NULL ends the plan."""
+        if value.absence is None:
+            return value.expression
+        return self.call("must be there", value.expression)
+
+    def double(self, value: Value) -> Value:
+        """A number as a double."""
+        if value.type == DOUBLE:
+            return value
+        if isinstance(value.expression, plan.Literal):
+            return Value(plan.Literal(DOUBLE, float(cast(int, value.expression.value))), None, plan.TRUE, value.is_long)
+        return self.exact(Value(plan.Cast(DOUBLE, value.expression), value.absence, plan.TRUE, value.is_long))
+
+    def exact(self, value: Value) -> Value:
+        """The same value; an int that a double cannot hold exactly ends the plan."""
+        if value.is_int is None:
+            return value
+        return replace(value, expression=self.call("exact int", value.expression, value.is_int))
+
+    def size(self, expression: plan.Expression | None) -> int:
+        """The number of terms when written out. Several places may share a part as one object, which counts each
+        time."""
+        if expression is None:
+            return 0
+        known = self._sizes.get(id(expression))
+        if known is None:
+            match expression:
+                case plan.Call(arguments=parts):
+                    pass
+                case plan.Cast(argument=part):
+                    parts = part,
+                case plan.Case(branches=branches, default=default):
+                    parts = *(part for branch in branches for part in branch), default
+                case _:
+                    parts = ()
+            known = self._sizes[id(expression)] = expression, 1 + sum(map(self.size, parts))
+        return known[1]
+
+    def row(self, table: Table, columns: Sequence[plan.Column]) -> ObjectShape:
+        """The documents of a SQL table, as in tables.py."""
+        members: dict[str, Binding | None] = {}
+        for column, stored in zip(columns, table.columns, strict=True):
+            is_there = not stored.is_nullable or stored.id in table.primary_key
+            value = self._of_column(column)
+            members[stored.name] = None if value is None else Value(value, None if is_there else Absence.NULL)
+        keys = {column.name: members[column.name] for column in table.columns if column.id in table.primary_key}
+        if ID not in members:
+            members[ID] = next(iter(keys.values())) if len(keys) == 1 else ObjectShape(keys) if keys else None
+        return ObjectShape(members)
+
+    def _of_column(self, column: plan.Column) -> plan.Expression | None:
+        """A column as a value of documents, where dates are moments in UTC. None: a plan has no such values."""
+        match column.type.kind:
+            case Kind.INT:
+                return plan.Cast(BIGINT, column)
+            case Kind.TEXT if not column.type.is_padded:
+                return plan.Cast(TEXT, column)
+            case Kind.DATE:
+                return self.call("moment in utc", plan.Cast(TIMESTAMP, column))
+            case Kind.TIMESTAMP:
+                return self.call("moment in utc", column)
+        return column if column.type in (BOOL, DOUBLE, TIMESTAMPTZ) else None
+
+    def sort_keys(self, binding: Binding, is_descending: bool) -> list[plan.SortKey]:
+        """Objects are sorted by their members, which have the same names in all rows."""
+        if isinstance(binding, ObjectShape) and binding.rest is None:
+            return [key for member in binding.members.values()
+                    for key in self.sort_keys(find(member, ()), is_descending)]
+        value = binding.value() if isinstance(binding, StoredObject) else binding
+        if not isinstance(value, Value):
+            raise NotPlanned
+        if isinstance(value.expression, plan.Literal):
+            return []
+        keys = [value.expression]
+        if value.type == DOUBLE:
+            keys.insert(0, self.call("<>", keys[0], NAN))
+        return [plan.SortKey(key, is_descending, not is_descending) for key in keys]
+
+    def compare(self, name: str, a: Value, b: Value) -> plan.Expression:
+        """One of = <> < <= > >=, in the order of all values. NotPlanned: the values have two classes, or are numbers
+        that only exact arithmetic can compare."""
+        if a.type != b.type and not (a.type in NUMBERS and b.type in NUMBERS and (
+                isinstance(a.expression, plan.Literal) or isinstance(b.expression, plan.Literal))):
+            raise NotPlanned
+        left, right = a.expression, b.expression
+        before, behind = name in ("<", "<=", "<>"), name in (">", ">=", "<>")
+        nulls: list[tuple[plan.Expression, plan.Expression]] = []
+        if a.absence is not None:
+            result: plan.Expression = plan.Literal(BOOL, before)
+            if b.absence is not None:                        # two NULLs may be null and missing
+                right = self.there(b)
+                result = self.call("is not null" if before else "is null", right)
+            nulls = [(self.call("is null", left), result)]
+        elif b.absence is not None:
+            nulls = [(self.call("is null", right), plan.Literal(BOOL, behind))]
+        if name in ("=", "<>") or DOUBLE not in (a.type, b.type):
+            test = self.call(name, left, right)
+        else:
+            test = self._less(left, right) if name in ("<", ">=") else self._less(right, left)
+            test = self.negated(test) if name in ("<=", ">=") else test
+        return plan.Case(BOOL, tuple(nulls), test) if nulls else test
+
+    def _less(self, left: plan.Expression, right: plan.Expression) -> plan.Expression:
+        """Whether one number is less than another; neither is NULL."""
+        branches = []
+        if right.type == DOUBLE and not isinstance(right, plan.Literal):
+            branches.append((self.call("=", right, NAN), plan.FALSE))
+        if left.type == DOUBLE and not isinstance(left, plan.Literal):
+            branches.append((self.call("=", left, NAN), plan.TRUE))
+        test = self.call("<", left, right)
+        return plan.Case(BOOL, tuple(branches), test) if branches else test
+
+    @staticmethod
+    def negated(test: plan.Expression) -> plan.Expression:
+        return plan.Call(BOOL, "not", (test,))
+
+    def truth(self, value: Value) -> plan.Expression:
+        """Whether a value counts as true, never NULL: all except false, null, missing and 0."""
+        if value.type not in (BOOL, *NUMBERS):
+            return self.call("is not null", value.expression)
+        test = value.expression
+        if value.type != BOOL:
+            test = self.call("<>", test, plan.Literal(value.type, 0 if value.type == BIGINT else 0.0))
+        return test if value.absence is None else self.call("is true", test)

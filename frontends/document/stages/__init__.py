@@ -1,0 +1,1 @@
+"""Stages of aggregation pipelines: their compiler, their order, and a module for each family."""

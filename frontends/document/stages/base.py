@@ -1,0 +1,163 @@
+"""The base of all stages of a pipeline: their table, the context in which they run, and their composition."""
+from __future__ import annotations
+
+import itertools
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from phantomdb.core._ext.dataclass import dataclass, field
+from phantomdb.core.query.workspace import Workspace
+from phantomdb.frontends.document.errors import CommandNotSupported, of_some_depth
+from phantomdb.frontends.document.expressions.base import Evaluate, Variables, fail
+from phantomdb.frontends.document.expressions.compiler import now
+from phantomdb.frontends.document.operands import whole
+from phantomdb.frontends.document.sorting import compile_sort_key
+from phantomdb.frontends.document.values import MISSING, Document, decode, pack
+
+Stage = Callable[[Iterable[Document]], Iterator[Document]]
+Pipeline = Sequence[Mapping[str, Any]]
+Find = Callable[[str, Mapping[str, Any]], Iterable[Document]]
+Read = Callable[[str, Mapping[str, Any], Variables, Sequence[tuple[str, int]], int], Iterable[Document]]
+
+
+@dataclass
+class Context:
+    """The context of a pipeline. `find(collection, filter)` gives documents of another collection; `read(collection,
+    filter, variables, sort, limit)` the same for the beginning of a pipeline over it, with the variables of `$expr`.
+    `out(target, documents)` and `merge(specification, documents)` write the results. `variables` are those of `let`;
+    their values are read while the pipeline runs. `lookup_worth(collection, path)`: the number of lookups of a value
+    there after which reading the whole collection once is cheaper. `workspace`: memory and files for $sort and
+    $group."""
+
+    variables: Variables = field(default_factory=dict)
+    find: Find | None = None
+    out: Callable[[Any, Iterable[Document]], None] | None = None
+    merge: Callable[[Mapping[str, Any], Iterable[Document]], None] | None = None
+    lookup_worth: Callable[[str, str], int] | None = None
+    workspace: Workspace = Workspace()
+    read: Read | None = None
+
+    def __post_init__(self) -> None:
+        self.variables.setdefault("NOW", now())
+
+    def scope(self, document: Document) -> Variables:
+        return {**self.variables, "ROOT": document}
+
+    def inner(self, names: Iterable[str] = ()) -> Context:
+        """The context of a pipeline inside this one, with variables of its own: ``variables.update`` before each
+        run."""
+        return Context({**self.variables, **dict.fromkeys(names)}, self.find, None, None, self.lookup_worth,
+                       self.workspace, self.read)
+
+    def finder(self, stage: str) -> Find:
+        if self.find is None:
+            raise CommandNotSupported(f"{stage} is not supported where no other collection can be read")
+        return self.find
+
+
+CompileStage = Callable[[Any, Context], Stage]
+STAGES: dict[str, CompileStage] = {}
+UNSUPPORTED = ("$changeStream", "$changeStreamSplitLargeEvent", "$collStats", "$currentOp", "$geoNear", "$indexStats",
+               "$listLocalSessions", "$listSampledQueries", "$listSearchIndexes", "$listSessions", "$planCacheStats",
+               "$querySettings", "$queryStats", "$rankFusion", "$scoreFusion", "$search", "$searchMeta",
+               "$shardedDataDistribution", "$vectorSearch")
+LAST_ONLY = ("$out", "$merge")
+
+
+def stage(name: str) -> Callable[[CompileStage], CompileStage]:
+    def decorate(function: CompileStage) -> CompileStage:
+        STAGES[name] = function
+        return function
+    return decorate
+
+
+def check_form(pipeline: Any) -> None:
+    """TypeError: the pipeline is not a list; Location40323: a stage is not an object with one field."""
+    if not isinstance(pipeline, list | tuple):
+        raise TypeError("pipeline must be a list")
+    if any(not isinstance(item, Mapping) or len(item) != 1 for item in pipeline):
+        raise fail(40323, "A pipeline stage specification object must contain exactly one field.")
+
+
+@of_some_depth
+def compile_pipeline(pipeline: Pipeline, context: Context) -> Stage:
+    """CommandNotSupported: PhantomDB does not have a stage; Location40324: MongoDB does not either; and the errors of
+    check_form()."""
+    check_form(pipeline)
+    compiled: list[Stage] = []
+    index = 0
+    while index < len(pipeline):
+        (name, argument), = pipeline[index].items()
+        function = STAGES.get(name)
+        if function is None:
+            if name in UNSUPPORTED:
+                raise CommandNotSupported(f"{name} is not supported")
+            raise fail(40324, f"Unrecognized pipeline stage name: '{name}'")
+        if name in LAST_ONLY and index + 1 < len(pipeline):
+            raise fail(40601, f"{name} can only be the final stage in the pipeline")
+        if name == "$sort":
+            limit, used = limit_behind(pipeline[index + 1:])
+            compiled.append(sort_stage(argument, limit, context.workspace))
+            index += 1 if used else 0
+        else:
+            compiled.append(function(argument, context))
+        index += 1
+
+    def run(documents: Iterable[Document]) -> Iterator[Document]:
+        flow = iter(documents)
+        for step in compiled:
+            flow = step(flow)
+        return flow
+    return run
+
+
+def limit_behind(rest: Pipeline) -> tuple[int | None, bool]:
+    """(number of documents that a sort has to give, whether that replaces the $limit stage after it)."""
+    skip = 0
+    for index, item in enumerate(rest):
+        if "$skip" in item:
+            skip += whole(item["$skip"]) or 0
+        elif "$limit" in item:
+            return count_of("$limit", item["$limit"], 1) + skip, index == 0
+        else:
+            break
+    return None, False
+
+
+def first_of_order(pipeline: Pipeline) -> tuple[list[tuple[str, int]], int]:
+    """(sort, number of documents) that the first stages of a pipeline read; 0: all."""
+    first: Mapping[str, Any] = pipeline[0] if pipeline else {}
+    limit = limit_behind(pipeline["$sort" in first:])[0] or 0
+    sort = list(first.get("$sort", {}).items()) if limit else []
+    return ([], 0) if any(direction not in (1, -1) for _, direction in sort) else (sort, limit)
+
+
+def leading_filter(pipeline: Pipeline) -> tuple[Mapping[str, Any], int]:
+    """(filter of the leading $match stages, number of these stages): an index of the collection can serve the
+    filter."""
+    filters = [item["$match"] for item in itertools.takewhile(lambda item: "$match" in item, pipeline)]
+    if len(filters) <= 1:
+        return (filters[0] if filters else {}), len(filters)
+    return {"$and": filters}, len(filters)
+
+
+def count_of(name: str, value: Any, least: int) -> int:
+    number = whole(value)
+    if number is None or number < least:
+        raise fail({"$limit": 15958, "$skip": 5107200}.get(name, 28747),
+                   f"invalid argument to {name} stage: Expected a {'positive' if least else 'non-negative'} number in: "
+                   f"{name}: {value!r:.40}")
+    return number
+
+
+def sort_stage(argument: Any, limit: int | None, workspace: Workspace) -> Stage:
+    if not isinstance(argument, Mapping):
+        raise fail(15973, "the $sort key specification must be an object")
+    key = compile_sort_key(argument)
+    return lambda documents: workspace.sort(documents, key, pack, decode, limit or 0)
+
+
+def evaluated(evaluate: Evaluate, document: Document, context: Context) -> Any:
+    """The value of an expression; null if it is missing."""
+    value = evaluate(document, context.scope(document))
+    return None if value is MISSING else value

@@ -1,0 +1,65 @@
+"""Documents by the values at a path: a $lookup into a collection without an index for it reads the collection once.
+
+    path town    {"town": "a"}  {"town": ["a", "b"]}      "a" -> both    "b" -> the second
+
+With arrays this may give too many documents, but never too few: the filter of the $lookup then tests them again.
+"""
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+from phantomdb.frontends.document import values
+from phantomdb.frontends.document.filters.compiler import compile_filter
+from phantomdb.frontends.document.filters.conjuncts import is_regex
+from phantomdb.frontends.document.values import Document, order_key
+
+MOST_DOCUMENTS = 100_000                 # kept, as bytes
+
+
+class DocumentsByField:
+    """`is_whole`: it has all documents; otherwise it must not be used."""
+
+    def __init__(self, documents: Iterable[Document], path: str) -> None:
+        self._steps = tuple(path.split("."))
+        self._documents: list[bytes] = []
+        self._by_key: dict[Any, list[int]] = {}
+        self._ambiguous: set[int] = set()                    # documents with arrays or objects at the path
+        self.is_whole = not any(step.isdigit() for step in self._steps)
+        for number, document in enumerate(documents if self.is_whole else ()):
+            if number == MOST_DOCUMENTS:
+                self.is_whole = False
+                return
+            self._documents.append(values.pack(document))
+            leaves = list(_leaves(document, self._steps))
+            if len(leaves) != 1 or isinstance(leaves[0], list | dict):
+                self._ambiguous.add(number)
+            for key in {order_key(value) for value in leaves}:
+                self._by_key.setdefault(key, []).append(number)
+
+    @staticmethod
+    def serves(wanted: list[Any]) -> bool:
+        """Not null, which also matches missing fields, and not a regex, which may be a pattern or a value."""
+        return not any(value is None or is_regex(value) for value in wanted)
+
+    def find(self, wanted: list[Any], filter_: Mapping[str, Any]) -> Iterator[Document]:
+        """The documents that have one of the values, in their original order."""
+        numbers = sorted({number for value in wanted for number in self._by_key.get(order_key(value), ())})
+        test = None if self._ambiguous.isdisjoint(numbers) else compile_filter(filter_).matches
+        for number in numbers:
+            document = values.decode(self._documents[number])
+            if test is None or test(document):
+                yield document
+
+
+def _leaves(value: Any, steps: tuple[str, ...]) -> Iterator[Any]:
+    """All values that a path leads to: arrays and their elements."""
+    if isinstance(value, list):
+        if not steps:
+            yield value
+        for item in value:
+            yield from _leaves(item, steps)
+    elif not steps:
+        yield value
+    elif isinstance(value, dict) and steps[0] in value:
+        yield from _leaves(value[steps[0]], steps[1:])

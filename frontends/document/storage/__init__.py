@@ -1,0 +1,1 @@
+"""Documents as rows of a table, inside one transaction."""

@@ -1,0 +1,464 @@
+"""The documents of one table inside one transaction: find, insert, replace, remove.
+
+    PlainDocuments      a collection, from dict to bytes and back in one call
+    RowDocuments        any table, by rows of Python's values: SQL tables, foreign keys, and the errors for users
+
+Both write through the row writer. After NotPlain or any other failure of PlainDocuments, the caller undoes the changes
+and runs the same call with RowDocuments. Nothing here begins or ends a transaction. """
+from __future__ import annotations
+
+import itertools
+import struct
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Any
+
+from bson import ObjectId
+
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.rows.document_rows import COUNT, ROWS
+from phantomdb.core._ext.rows.document_scan import DocumentScan
+from phantomdb.core._ext.rows.matcher import Matcher
+from phantomdb.core._ext.rows.row_changes import require_unchanged
+from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core.catalog.keys import ROWS_PREFIX
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.query.errors import IntegrityViolation, RowNotWanted, UniqueViolation
+from phantomdb.core.tables.index_layout import Row
+from phantomdb.core.tables.rows import RowTransaction, utc_now
+from phantomdb.core.tables.statement import RowStatement
+from phantomdb.core.tables.writer import TableWriter
+from phantomdb.frontends.document import values
+from phantomdb.frontends.document.errors import ConstraintFailure, DuplicateKey
+from phantomdb.frontends.document.expressions.base import CHECK
+from phantomdb.frontends.document.filters.compiler import TRUE, Filter
+from phantomdb.frontends.document.indexes.access import AccessPath, Sort, choose
+from phantomdb.frontends.document.paths import get
+from phantomdb.frontends.document.sorting import compile_sort_key
+from phantomdb.frontends.document.storage.sizes import check_size
+from phantomdb.frontends.document.storage.tables import ID, DocumentTable
+from phantomdb.frontends.document.values import Document
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.document_writer import DocumentWriter
+    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.query.engine import QueryEngine
+
+FIRST_BATCH = 20                         # documents read at once: few at first, then more
+MOST_BATCH = 1000
+_ALL = (1 << 31) - 1
+
+
+class NotPlain(PhantomError):
+    """Only RowDocuments can run the call."""
+
+
+@dataclass(slots=True)
+class Match:
+    """A document that matched, and its row key. `data`: the encoded document, in a collection without the _id. `row`:
+    the values of its row, if RowDocuments has read them. `position`: the element that `$` means in an update or
+    projection."""
+
+    row_key: bytes
+    document: Document
+    position: int
+    row: Row | None = None
+    data: bytes = b""
+
+
+_HEAD = struct.Struct("<qI")             # position, length of the row key
+
+
+def _pack(match: Match) -> bytes:
+    return _HEAD.pack(match.position, len(match.row_key)) + match.row_key + match.data
+
+
+class Documents:
+    """Base of both. Each call creates one, and ends its changes with `finish()`."""
+
+    hides_rows = False                                       # or columns, from the session's role
+
+    def __init__(self, engine: QueryEngine, table: DocumentTable) -> None:
+        self.engine, self.table = engine, table
+        self.changed_count = 0
+        self.examined_count = 0                              # documents read
+        self.first_batch = FIRST_BATCH
+        self.check: Callable[[], None] | None = None         # called regularly while reading; may raise
+
+    def aim(self, command: str, update: Any = None) -> None:
+        """Says that the documents found from now on are for an "update", which is given, or a "delete"."""
+
+    def find(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> Iterator[Match]:
+        """The matching documents, as they are at the call, in the order of `sort`, up to `limit`."""
+        access = self.access_path(filter_, sort, limit, hint)
+        if not sort or access.is_sorted:
+            self.first_batch = min(limit or FIRST_BATCH, FIRST_BATCH)
+            return self.read(access, filter_)
+        key = compile_sort_key(sort)
+        wanted = [path.partition(".")[0] for path, _ in sort]
+        return self.sorted(self.read(access, filter_, wanted), lambda match: key(match.document), limit)
+
+    def sorted(self, matches: Iterator[Match], key: Callable[[Match], Any], limit: int = 0) -> Iterator[Match]:
+        """The documents in the order of their keys, up to `limit`."""
+        return self.engine.workspace.sort(matches, key, _pack, self._unpack, limit)
+
+    def _keep_time(self, filter_: Filter) -> None:
+        """Lets expressions and regular expressions check the time, since one document may take long."""
+        if self.check is not None:
+            filter_.variables[CHECK] = self.check
+
+    def _unpack(self, packed: bytes) -> Match:
+        """The inverse of _pack()."""
+        position, size = _HEAD.unpack_from(packed)
+        row_key, data = packed[_HEAD.size:_HEAD.size + size], packed[_HEAD.size + size:]
+        return Match(row_key, self.whole(row_key, data), position, None, data)
+
+    def documents(self, filter_: Filter, sort: Sort, skip: int, limit: int, hint: Any) -> Iterator[Document] | None:
+        """find() without row keys and positions, which is faster; None: not for this filter and sort."""
+        return None
+
+    def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
+        raise NotImplementedError
+
+    def read(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None = None) -> Iterator[Match]:
+        """Reads an access path in its order. `wanted`: the fields that the documents need to have; None: all."""
+        if not access.parts:
+            yield from self.read_single(access, filter_, wanted)
+        seen: set[bytes] = set()
+        for part in access.parts:
+            for match in self.read_single(part, filter_, wanted):
+                if match.row_key not in seen:
+                    seen.add(match.row_key)
+                    yield match
+
+    def read_single(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None) -> Iterator[Match]:
+        """read() for an access path without parts."""
+        raise NotImplementedError
+
+    def whole(self, row_key: bytes, data: bytes) -> Document:
+        """The document of a Match, with all fields."""
+        raise NotImplementedError
+
+    def count(self, filter_: Filter, hint: Any = None) -> int:
+        return sum(1 for _ in self.read(self.access_path(filter_, (), 0, hint), filter_))
+
+    def insert(self, document: Mapping[str, Any], *, validates: bool = True) -> Any:
+        """Adds a document and returns its _id, which is generated if missing. DuplicateKey,
+        DocumentValidationFailure."""
+        raise NotImplementedError
+
+    def replace(self, match: Match, document: Document, *, validates: bool = True) -> bool:
+        """Replaces a document by another with the same _id; False: they are equal."""
+        raise NotImplementedError
+
+    def as_stored(self, document: Document) -> Document:
+        """What insert() or replace() has just stored for `document`, with what defaults and triggers have added."""
+        return document
+
+    def remove(self, match: Match) -> bool:
+        """False: a trigger has kept it."""
+        raise NotImplementedError
+
+    def insert_all(self, documents: Sequence[Mapping[str, Any]]) -> list[Any]:
+        """insert() of each, without validation."""
+        return [self.insert(document, validates=False) for document in documents]
+
+    def finish(self) -> None:
+        """Runs the checks that need all changes."""
+
+    def mark(self) -> int:
+        """A savepoint between finished changes, for rollback_to()."""
+        raise NotImplementedError
+
+    def rollback_to(self, mark: int) -> None:
+        raise NotImplementedError
+
+    def explain(self, filter_: Filter, sort: Sort, limit: int, hint: Any) -> Document:
+        """A short form of MongoDB's answer: the chosen access path, and how many documents it examines."""
+        access = self.access_path(filter_, sort, limit, hint)
+        plan = self._stage(access)
+        if access.parts:
+            plan = {"stage": "OR", "inputStages": list(map(self._stage, access.parts))}
+        if plan["stage"] != "COLLSCAN":
+            plan = {"stage": "FETCH", "inputStage": plan}
+        if sort and not access.is_sorted:
+            plan = {"stage": "SORT", "sortPattern": dict(sort), "inputStage": plan}
+        count = sum(1 for _ in itertools.islice(self.find(filter_, sort, limit, hint), limit or None))
+        table = self.table.table
+        return {"queryPlanner": {"namespace": table.name, "winningPlan": plan, "access": access.describe(table)},
+                "executionStats": {"nReturned": count, "totalDocsExamined": self.examined_count}, "ok": 1.0}
+
+    def _stage(self, access: AccessPath) -> Document:
+        plan: Document = {"stage": "COLLSCAN", "direction": "backward" if access.is_reverse else "forward"}
+        if access.index is not None or access.ranges != [self.table.layout.range()]:
+            index = None if access.index is None else access.index.index
+            plan |= {"stage": "IXSCAN", "indexName": self.table.index_name(index),
+                     "keyPattern": dict(self.table.index_keys(index)), "ranges": len(access.ranges)}
+        return plan
+
+    def validate(self, document: Document, validates: bool, old: Document | None = None) -> None:
+        check_size(document, old)
+        if validates and self.table.validator is not None:
+            self.table.validator.check(document)
+
+
+class RowDocuments(Documents):
+    """Any table."""
+
+    def __init__(self, rows: RowTransaction, engine: QueryEngine, table: DocumentTable) -> None:
+        super().__init__(engine, table)
+        self.rows = rows
+        self._statement = RowStatement(rows)
+        self._writer: TableWriter | None = None
+        self._written: list[Document] = []                   # since the last finish()
+        self._last_row: Row | None = None                    # that insert() or replace() has stored
+        self._mark = 0                                       # of the transaction before the writer's first change
+
+    def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
+        self._keep_time(filter_)
+        return choose(self.rows.unguarded.space, self.table, filter_, sort, limit, hint,
+                      self.engine.figures.of(self.table.table))
+
+    def read_single(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None) -> Iterator[Match]:
+        test, encoded = filter_.matcher.find, self.table.encoded
+        for row_key, row in self._rows(access):
+            self.examined_count += 1
+            if self.check is not None and (filter_.calls_python or self.examined_count % MOST_BATCH == 0):
+                self.check()
+            data = encoded(row_key, row)
+            position = test(data)
+            if position is not None:
+                yield Match(row_key, values.decode(data), position, row, data)
+
+    def whole(self, row_key: bytes, data: bytes) -> Document:
+        return values.decode(data)
+
+    def _rows(self, access: AccessPath) -> Iterator[tuple[bytes, Row]]:
+        layout, rows, index = self.table.layout, self.rows.unguarded, access.index
+        ranges = reversed(access.ranges) if access.is_reverse else access.ranges
+        seen: set[bytes] = set()
+        for start, stop in ranges:
+            if index is None:
+                yield from rows.scan(layout, start, stop, reverse=access.is_reverse)
+                continue
+            for entry, value in rows.space.scan(start, stop, access.is_reverse):
+                row_key = index.row_key(entry, value)
+                if access.may_repeat:
+                    if row_key in seen:
+                        continue
+                    seen.add(row_key)
+                row = rows.get(layout, row_key)
+                if row is not None:
+                    yield row_key, row
+
+    # ---- writing
+
+    @property
+    def writer(self) -> TableWriter:
+        if self._writer is None:
+            self._writer = self._statement.writer(self.table.table.id)
+            self._writer.validates = False                   # insert() and replace() validate, if asked to
+            self._mark = self.mark()
+        return self._writer
+
+    def insert(self, document: Mapping[str, Any], *, validates: bool = True) -> Any:
+        added: Document = {ID: document[ID], **document} if ID in document else self.table.with_id(document)
+        self.validate(added, validates)
+        with translated(self.table, added):
+            row = self._last_row = self.writer.insert(self.table.row(added, None))
+        if row is None:
+            raise RowNotWanted(table=self.table.table.name)
+        self.changed_count += 1
+        return self.table.identity(added, row)
+
+    def replace(self, match: Match, document: Document, *, validates: bool = True) -> bool:
+        row = self._row(match)
+        if row is None or values.encode(document) == values.encode(match.document):
+            return False
+        self.validate(document, validates, match.document)
+        with translated(self.table, document):
+            require_unchanged(self.writer, match.row_key, self._mark)
+            self._last_row = self.writer.update(match.row_key, row, self.table.row(document, row))
+        if self._last_row is None:
+            return False                                     # a trigger has kept the old row
+        self._written = [document, *self._written[:1]]
+        self.changed_count += 1
+        return True
+
+    def as_stored(self, document: Document) -> Document:
+        if self._last_row is None or self.table.table.is_flexible:
+            return document
+        return values.decode(self.table.encoded(self.writer.last_key, self._last_row))
+
+    def remove(self, match: Match) -> bool:
+        row = self._row(match)
+        if row is not None:
+            with translated(self.table):
+                if not self.writer.delete(match.row_key):
+                    return False
+            self.changed_count += 1
+        return True
+
+    def _row(self, match: Match) -> Row | None:
+        """The current row of a match; None: it was removed meanwhile."""
+        return self.rows.get(self.table.layout, match.row_key) if match.row is None else match.row
+
+    def finish(self) -> None:
+        with translated(self.table, self._written[0] if len(self._written) == 1 else None):
+            self._finish_statement()
+        self._written.clear()
+        self._statement, self._writer = RowStatement(self.rows), None        # one changes each row only once
+
+    def _finish_statement(self) -> None:
+        self._statement.finish()
+
+    def mark(self) -> int:
+        return self.rows.transaction.core.mark()
+
+    def rollback_to(self, mark: int) -> None:
+        self.rows.transaction.core.rollback_to(mark)
+        self._statement, self._writer = RowStatement(self.rows), None
+
+
+class PlainDocuments(Documents):
+    """A collection without foreign keys. `core`: the open transaction. `rows`: the same transaction if it has several
+    calls, whose clock decides for all of them which documents have expired. Without a `writer` it only reads."""
+
+    def __init__(self, core: TransactionCore, engine: QueryEngine, table: DocumentTable,
+                 rows: RowTransaction | None = None, writer: DocumentWriter | None = None) -> None:
+        super().__init__(engine, table)
+        if table.plain is None:
+            raise NotPlain
+        self.core, self.plain, self._writer = core, table.plain, writer
+        self._clock = utc_now if rows is None else lambda: rows.now
+
+    def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
+        self._keep_time(filter_)
+        return choose(TransactionKeySpace(self.core, ROWS_PREFIX), self.table, filter_, sort, limit, hint,
+                      self.engine.figures.of(self.table.table))
+
+    def scan(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None = None) -> DocumentScan:
+        """The scan of an access path without parts; `wanted`: as for read()."""
+        index = None if access.index is None else access.index.keys.codec
+        ranges = access.ranges[::-1] if access.is_reverse else access.ranges
+        return DocumentScan(self.plain, self.core, self._matcher(filter_), index, ranges, access.is_reverse,
+                            access.may_repeat, wanted, self.check)
+
+    def _matcher(self, filter_: Filter) -> Matcher | None:
+        if self.table.layout.expiry is not None:
+            alive = self.table.alive(self._clock())
+            if alive is not None:
+                return Matcher(("and", alive, filter_.tree))
+        return filter_.matcher if filter_.tree != TRUE else None
+
+    def find(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> Iterator[Match]:
+        if filter_.is_id and hint is None and self.table.layout.expiry is None:
+            entry = self.plain.get(self.core, filter_.equalities[0][1], ROWS)
+            return iter(()) if entry is None else iter((Match(entry[0], entry[2], -1, None, entry[1]),))
+        return super().find(filter_, sort, limit, hint)
+
+    def documents(self, filter_: Filter, sort: Sort, skip: int, limit: int, hint: Any) -> Iterator[Document] | None:
+        access = self.access_path(filter_, sort, skip + limit if limit else 0, hint)
+        if access.parts or (sort and not access.is_sorted):
+            return None
+        return self._documents(self.scan(access, filter_), skip, limit)
+
+    def _documents(self, scan: DocumentScan, skip: int, limit: int) -> Iterator[Document]:
+        if skip and scan.fetch(skip, COUNT) < skip:
+            return
+        size, left = FIRST_BATCH, limit or _ALL
+        while left:
+            batch = scan.fetch(min(size, left))
+            if not batch:
+                return
+            yield from batch
+            left -= len(batch)
+            size = min(size * 4, MOST_BATCH)
+
+    def whole(self, row_key: bytes, data: bytes) -> Document:
+        return self.plain.decode(row_key, data)
+
+    def read_single(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None) -> Iterator[Match]:
+        scan, size, before = self.scan(access, filter_, wanted), self.first_batch, self.examined_count
+        is_more = True
+        while is_more:
+            batch = scan.fetch(size, ROWS)
+            is_more, self.examined_count = bool(batch), before + scan.examined_count
+            for row_key, data, document, position in batch:
+                yield Match(row_key, document, position, None, data)
+            size = min(size * 4, MOST_BATCH)
+
+    def count(self, filter_: Filter, hint: Any = None) -> int:
+        access = self.access_path(filter_, (), 0, hint)
+        return sum(1 for _ in self.read(access, filter_, ())) if access.parts else int(
+            self.scan(access, filter_).fetch(_ALL, COUNT))
+
+    @property
+    def writer(self) -> DocumentWriter:
+        if self._writer is None:
+            raise NotPlain
+        return self._writer
+
+    def insert(self, document: Mapping[str, Any], *, validates: bool = True) -> Any:
+        added: Document = document if type(document) is dict and ID in document else (
+            {ID: document[ID], **document} if ID in document else self.table.with_id(document))
+        self.table.check_id(added[ID])
+        self.validate(added, validates)
+        self.writer.insert(self.core, [added])
+        self.changed_count += 1
+        return added[ID]
+
+    def insert_all(self, documents: Sequence[Mapping[str, Any]]) -> list[Any]:
+        added: list[Document] = []
+        for document in documents:
+            if type(document) is not dict:
+                raise NotPlain
+            if ID not in document:
+                document[ID] = ObjectId()
+            self.table.check_id(document[ID])
+            check_size(document)
+            added.append(document)
+        self.writer.insert(self.core, added)
+        self.changed_count += len(added)
+        return [document[ID] for document in added]
+
+    def mark(self) -> int:
+        return self.core.mark()
+
+    def rollback_to(self, mark: int) -> None:
+        self.core.rollback_to(mark)
+
+    def replace(self, match: Match, document: Document, *, validates: bool = True) -> bool:
+        if self.table.validator is not None and values.encode(document) == values.encode(match.document):
+            return False
+        self.validate(document, validates, match.document)
+        changed = self.writer.replace(self.core, match.row_key, match.data, document)
+        self.changed_count += changed
+        return changed
+
+    def remove(self, match: Match) -> bool:
+        self.writer.delete(self.core, match.row_key, match.data)
+        self.changed_count += 1
+        return True
+
+
+@contextmanager
+def translated(table: DocumentTable, document: Document | None = None) -> Iterator[None]:
+    """Turns errors of constraints into PyMongo's."""
+    try:
+        yield
+    except UniqueViolation as error:
+        raise _duplicate(table, error, document or {}) from error
+    except IntegrityViolation as error:
+        raise ConstraintFailure(str(error)) from error
+
+
+def _duplicate(table: DocumentTable, error: UniqueViolation, document: Document) -> DuplicateKey:
+    index = table.table.index(error.constraint or "")
+    keys = table.index_keys(index)
+    by_path = {path: get(document, tuple(path.split("."))) for path, _ in keys}
+    shown = {path: None if value is values.MISSING else value for path, value in by_path.items()}
+    text = (f"E11000 duplicate key error collection: {table.table.name} index: {table.index_name(index)} dup key: "
+            f"{shown if document else error.detail}")
+    return DuplicateKey(text, {"ok": 0.0, "errmsg": text, "code": DuplicateKey.number, "index": 0,
+                               "codeName": DuplicateKey.code_name, "keyPattern": dict(keys), "keyValue": shown})

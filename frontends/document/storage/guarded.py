@@ -1,0 +1,97 @@
+"""The documents of a table in which rules limit the session's role (core/access/rows.py).
+
+A hidden row is no document, and a hidden column no field. The policies are tested before the filter, which may fail or
+take long. A call that would scan everything asks the planner for the visible rows, so an index serves the policy.
+"""
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any
+
+from phantomdb.core.access.rights import denied
+from phantomdb.core.access.rows import GuardedRows, hide_values
+from phantomdb.core.catalog.dependencies import index_columns_of
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import QueryError
+from phantomdb.core.values import BYTES
+from phantomdb.frontends.document.filters.compiler import Filter
+from phantomdb.frontends.document.indexes.access import AccessPath, Sort
+from phantomdb.frontends.document.storage.documents import RowDocuments
+from phantomdb.frontends.document.storage.tables import ID, DocumentTable
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.session import Session
+    from phantomdb.core.tables.index_layout import Row
+    from phantomdb.frontends.document.values import Document
+
+_ONLY_WRITE = ("$set", "$setOnInsert", "$currentDate")       # the operators that do not read what they replace
+
+
+class GuardedDocuments(RowDocuments):
+    hides_rows = True
+
+    def __init__(self, session: Session, rows: GuardedRows, table: DocumentTable) -> None:
+        super().__init__(rows, session.engine, table)
+        self._session, self._guarded, self._rights = session, rows, rows.rights
+        self._hidden = self._rights.hidden_columns(table.table)
+        self._command = "select"
+
+    def aim(self, command: str, update: Any = None) -> None:
+        self._rights.require(command, self.table.table, ())
+        self._command = command
+        if isinstance(update, Mapping):
+            self._require_fields(path for operator, fields in update.items() if operator.startswith("$")
+                                 and operator not in _ONLY_WRITE for path in fields)
+        elif update is not None and self._hidden:            # a pipeline may read any field
+            raise denied(self.table.table)
+
+    def _require_fields(self, paths: Iterable[str]) -> None:
+        table = self.table.table
+        for path in paths if self._hidden else ():
+            name = path.partition(".")[0]
+            column = table.column(name)
+            if not self._hidden.isdisjoint([column.id] if column else table.primary_key if name == ID else ()):
+                raise denied(table)
+
+    def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
+        self._guarded.mask(self.table.table)
+        self._require_fields([*(path for path, _ in sort), *(conjunct.path for conjunct in (
+            *filter_.conjuncts, *(item for clauses in filter_.choices for clause in clauses for item in clause)))])
+        access = super().access_path(filter_, sort, limit, hint)
+        if any(part.index is not None and not self._hidden.isdisjoint(index_columns_of(part.index.index))
+               for part in (access, *access.parts)):         # its order would tell of a hidden column
+            return AccessPath(ranges=[self.table.layout.range()])
+        return access
+
+    def _rows(self, access: AccessPath) -> Iterator[tuple[bytes, Row]]:
+        table, layout, rows = self.table.table, self.table.layout, self._guarded.unguarded
+        found: Iterable[tuple[bytes, Row | None]]
+        if access.index is None and access.ranges == [layout.range()] and self._rights.has_policies(table) and (
+                self._hidden.isdisjoint(table.primary_key)):
+            found = ((key, rows.get(layout, key)) for key in sorted(self._visible_keys(), reverse=access.is_reverse))
+        else:
+            found = super()._rows(access)
+        for key, row in found:
+            if (shown := self._guarded.shown(table, row, self._command)) is not None:
+                yield key, shown
+
+    def _visible_keys(self) -> list[bytes]:
+        number, cache = self.table.table.id, self._rights.cache
+        query = cache.get(("keys", number))
+        if query is None:
+            key = plan.extra_column(BYTES)
+            query = cache["keys", number] = plan.Query(plan.Scan(number, (plan.ScanColumn(key, plan.ROW_KEY),)), ("",),
+                                                       (key,))
+        with self._session.context(self._guarded):
+            return [key for key, in self._session.executor.rows_of(query, self._guarded, ())]
+
+    def _finish_statement(self) -> None:
+        try:
+            super()._finish_statement()
+        except QueryError as error:
+            hide_values(error, self._rights, self._guarded.catalog)
+            raise
+
+    def explain(self, filter_: Filter, sort: Sort, limit: int, hint: Any) -> Document:
+        self._rights.require_figures("explain", [self.table.table])
+        return super().explain(filter_, sort, limit, hint)

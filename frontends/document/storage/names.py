@@ -1,0 +1,83 @@
+"""Finds the table behind the name of a collection, and creates a new one."""
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from pymongo.errors import InvalidName
+
+from phantomdb.core.catalog.constraints import rename_index
+from phantomdb.core.catalog.definition import collection, create_table, rename_relation
+from phantomdb.core.catalog.keys import VERSION_KEY
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table
+from phantomdb.core.query.errors import UndefinedSchema, WrongObjectType
+from phantomdb.core.roles import Role
+from phantomdb.frontends.document.indexes.names import stored_name
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
+
+
+def schemas(session: Session, catalog: Catalog) -> list[int]:
+    """The schemas that are searched. That of temporary tables is not, since all sessions share a collection. A database
+    that does not exist has no collections."""
+    database = catalog.database(session.name)
+    if database is None:
+        return []
+    known = (catalog.schema(database.id, name) for name in session.search_path if name != TEMPORARY_SCHEMA)
+    return [schema.id for schema in known if schema is not None]
+
+
+def find(session: Session, catalog: Catalog, name: str) -> Table | None:
+    """The table behind a collection. WrongObjectType: the name is that of a view or sequence."""
+    table = catalog.find(schemas(session, catalog), name)
+    if table is not None and not isinstance(table, Table):
+        raise WrongObjectType(f'"{name}" is not a table or collection', table=name)
+    return table
+
+
+def table_in(session: Session, rows: RowTransaction, name: str) -> Table | None:
+    """find() in a transaction. A missing collection counts as read, like an empty one."""
+    table = find(session, rows.catalog, name)
+    if table is None:
+        rows.catalog_space.get(VERSION_KEY)
+    return table
+
+
+def create(session: Session, rows: RowTransaction, name: str, validator: str = "", *, least: Role = Role.ADMIN
+           ) -> Table:
+    """A new collection, in the transaction of `rows`. InsufficientPrivilege: the session's role is below `least`."""
+    where = schemas(session, rows.catalog)
+    if not where:
+        raise UndefinedSchema("no schema has been selected to create in")
+    change = session.define(rows, lambda catalog: create_table(catalog, where[0], collection(name, validator)),
+                            least=least)
+    return rows.catalog.table(change.created)
+
+
+def check_name(name: str) -> None:
+    """Checks a name by PyMongo's rules. InvalidName."""
+    if not isinstance(name, str):
+        raise TypeError(f"name must be an instance of str, not {type(name).__name__}")
+    if not name or ".." in name:
+        raise InvalidName("collection names cannot be empty")
+    if "$" in name or "\0" in name or name[0] == "." or name[-1] == ".":
+        raise InvalidName(f"collection names must not contain '$' or character 0, nor begin or end with '.': {name!r}")
+
+
+def renamed(catalog: Catalog, table: Table, name: str) -> Catalog:
+    """Renames a collection and its indexes, whose names begin with the collection's."""
+    catalog = rename_relation(catalog, table.id, name)
+    for index in table.indexes:
+        if index.name.startswith(f"{table.name}."):
+            catalog = rename_index(catalog, table.id, index.name, stored_name(
+                name, index.name.removeprefix(f"{table.name}."), []))
+    return catalog
+
+
+def is_listed(session: Session, catalog: Catalog, table: Table) -> bool:
+    """Whether the session is told of a table's name, indexes and validator. Anonymous visitors may ask for them."""
+    rights = session.limits(catalog)
+    return rights is None or (rights.may_use(table) and any(
+        rights.may_any(privilege, table) for privilege in ("select", "insert", "update", "delete")))

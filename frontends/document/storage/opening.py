@@ -1,0 +1,36 @@
+"""Chooses the class of Documents for a call, by the table and by what the session's role may do in it."""
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, cast
+
+from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments, RowDocuments
+from phantomdb.frontends.document.storage.tables import document_table
+
+if TYPE_CHECKING:
+    from phantomdb.core.access.rows import GuardedRows
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
+
+
+def documents_of(session: Session, rows: RowTransaction, table: Table) -> Documents:
+    """The documents of a table, to read them."""
+    rights = session.limits(rows.catalog)
+    if rights is not None and not rights.sees_all(table):
+        return _guarded(session, rows, table)
+    documents = document_table(session.engine, table)
+    if documents.plain is None or not session.engine.shortcuts.are_on:
+        return RowDocuments(rows.unguarded, session.engine, documents)
+    return PlainDocuments(rows.transaction.core, session.engine, documents, rows)
+
+
+def documents_to_change(session: Session, rows: RowTransaction, table: Table) -> RowDocuments:
+    rights = session.limits(rows.catalog)
+    if rights is not None and (isinstance(rights.role, str) or rights.has_policies(table)):
+        return _guarded(session, rows, table)
+    return RowDocuments(rows.unguarded, session.engine, document_table(session.engine, table))
+
+
+def _guarded(session: Session, rows: RowTransaction, table: Table) -> RowDocuments:
+    from phantomdb.frontends.document.storage.guarded import GuardedDocuments
+    return GuardedDocuments(session, cast("GuardedRows", session.guard(rows)), document_table(session.engine, table))

@@ -1,0 +1,411 @@
+"""Tables as collections: turns documents into rows of a table, and back.
+
+    collection     _id                 the key; one column stores all other fields as they are
+    SQL table      its columns         are the fields, with types and constraints; any other field is an error
+                   _id                 is the primary key, if no column has that name: its value, or an object for
+                                       several columns; without a primary key the number of the row
+
+All threads share one object for each definition of a table.
+"""
+from __future__ import annotations
+
+import datetime
+import itertools
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+from bson import ObjectId, Regex
+from bson.json_util import loads
+
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.values import document as _document
+from phantomdb.core.bounded import Bounded
+from phantomdb.core.catalog.keys import ROWS_PREFIX
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Index, IndexState, Table
+from phantomdb.core.query.engine import QueryEngine
+from phantomdb.core.query.errors import QueryError
+from phantomdb.core.query.values.casts import caster
+from phantomdb.core.query.values.coercion import Context, can_cast
+from phantomdb.core.query.values.dynamic_types import type_of
+from phantomdb.core.tables.collections import is_exact_in_keys
+from phantomdb.core.tables.documents import tree_in
+from phantomdb.core.tables.index_layout import ByteRange, OrderedKeys, Row
+from phantomdb.core.tables.layout import TableLayout
+from phantomdb.core.tables.rows import DEFAULT, HIDDEN
+from phantomdb.core.values import ANY, JSON, JSON_NULL, Kind, Type, Value
+from phantomdb.frontends.document import values
+from phantomdb.frontends.document.errors import ImmutableField, InvalidIdField, TypeMismatch, UnknownField
+from phantomdb.frontends.document.filters.compiler import Filter, Tree
+from phantomdb.frontends.document.filters.conjuncts import Conjunct
+from phantomdb.frontends.document.filters.validators import Validator
+from phantomdb.frontends.document.indexes.key_ranges import class_range, denied_ranges
+from phantomdb.frontends.document.indexes.names import ID_INDEX, shown_name
+from phantomdb.frontends.document.indexes.partial import has_all
+from phantomdb.frontends.document.values import MISSING, Document
+
+CACHED_SHAPES = 200                      # of filters, with the access paths that access.py has chosen for them
+ID = FLEXIBLE_KEY
+
+
+class FieldColumn(NamedTuple):
+    """The stored column of a field that an index can have, and the path of the field in it."""
+
+    column: int
+    type: Type
+    path: tuple[str, ...] = ()
+
+
+class DocumentTable:
+    """Base of collections and SQL tables."""
+
+    def __init__(self, engine: QueryEngine, layout: TableLayout) -> None:
+        self.layout, self.table = layout, layout.table
+        self.plain = layout.document_rows(engine.store.engine)          # None: only rows can be used
+        self.validator = Validator(loads(self.table.validator)) if self.table.validator else None
+        self.has_partial_indexes = any(index.predicate is not None for index in self.table.indexes)
+        self.keys = KeySpace(engine.store.engine, ROWS_PREFIX)               # as committed, to estimate by
+        self.shapes: Bounded[Any, Any] = Bounded(CACHED_SHAPES)
+
+    # ---- indexes, for access.py
+
+    def field_column(self, path: str) -> FieldColumn | None:
+        """The column of a path; None: no index can have it."""
+        raise NotImplementedError
+
+    def index_keys(self, index: Index | None) -> list[tuple[str, int]]:
+        """Paths with 1 or -1, as in PyMongo; `index` None: the table's own key."""
+        raise NotImplementedError
+
+    def index_name(self, index: Index | None) -> str:
+        """The name that users see."""
+        return ID_INDEX if index is None else shown_name(self.table, index.name, self.index_keys(index))
+
+    def covers(self, index: Index, filter_: Filter) -> bool:
+        """Whether the index has all matching documents."""
+        return has_all(index, [path for path, _ in self.index_keys(index)], filter_.conjuncts)
+
+    def has_unique_index(self, paths: Sequence[str]) -> bool:
+        return any(index.is_unique and index.predicate is None and index.state is IndexState.PUBLIC and (
+            {path for path, _ in self.index_keys(index)} == set(paths)) for index in self.table.indexes)
+
+    def is_ordered(self, index: Index | None, path: str) -> bool:
+        """Whether its entries have the order in which documents are sorted by the path."""
+        raise NotImplementedError
+
+    def ranges(self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], low: Any, high: Any) -> list[ByteRange] | None:
+        """The ranges of keys whose first values are each one of `equal`, and whose next one is between the bounds.
+        None: a value does not have the column's type."""
+        raise NotImplementedError
+
+    def ranges_without(self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], denied: Conjunct) -> list[ByteRange]:
+        """The ranges of keys for whose next value the condition `denied` is false."""
+        raise NotImplementedError
+
+    def alive(self, now: datetime.datetime) -> Tree | None:
+        """A filter for documents that have not expired; None: they never do."""
+        return None
+
+    # ---- rows
+
+    def check_id(self, identity: Any) -> None:
+        """InvalidIdField: an _id cannot have this class."""
+        if isinstance(identity, list | tuple | Regex | re.Pattern):
+            raise InvalidIdField(f"The '_id' value cannot be of type {values.type_name(identity)}")
+
+    def encoded(self, row_key: bytes, row: Row) -> bytes:
+        """The document of a row, as core stores documents."""
+        raise NotImplementedError
+
+    def row(self, document: Document, old: Row | None) -> Sequence[Any]:
+        """The values of a new row, or of one that replaces `old`."""
+        raise NotImplementedError
+
+    def key(self, identity: Any) -> bytes | None:
+        """The row key of the document with this _id; None: no document can have it."""
+        raise NotImplementedError
+
+    def with_id(self, document: Mapping[str, Any]) -> Document:
+        """A new document that has no _id yet."""
+        raise NotImplementedError
+
+    def with_key_of(self, old: Document, new: Document) -> Document:
+        """`new`, which replaces `old`, with the columns of the old key that it leaves out."""
+        return new
+
+    def identity(self, document: Document, row: Row) -> Any:
+        """The _id of a document that was added as `row`; None: it is the number of the row, which is not known here."""
+        raise NotImplementedError
+
+
+class CollectionTable(DocumentTable):
+    """A flexible table."""
+
+    def covers(self, index: Index, filter_: Filter) -> bool:
+        # in an index from SQL an array may be one value, so that its elements cannot be found
+        return index.is_multi_key and super().covers(index, filter_)
+
+    def alive(self, now: datetime.datetime) -> Tree | None:
+        expiry = self.layout.expiry
+        if expiry is None:
+            return None
+        rules: list[Tree] = []
+        for index, span in expiry.rules:
+            part = index.index.columns[0]
+            path = tuple(map(str, part.path)) or (ID,)
+            try:
+                last = now - span
+            except OverflowError:                            # no moment is that old
+                continue
+            gone: Tree = ("or", *(("lte", path, _document.encode(moment)) for moment in (
+                last, last.replace(tzinfo=None), last.date())))
+            predicate = None if index.index.predicate is None else tree_in(index.index.predicate)
+            rules.append(gone if predicate is None else ("and", predicate, gone))
+        return ("nor", *rules) if rules else None
+
+    def encoded(self, row_key: bytes, row: Row) -> bytes:
+        identity, stored = row
+        shown: object = stored
+        fields = {} if shown is HIDDEN else shown
+        assert isinstance(fields, dict)
+        return _document.encode({ID: None if identity is JSON_NULL else identity, **fields})
+
+    def row(self, document: Document, old: Row | None) -> Sequence[Any]:
+        identity = document[ID]
+        self.check_id(identity)
+        stored: Any = _document.decode(values.encode(document))
+        key = stored[ID]
+        if is_exact_in_keys(key):
+            del stored[ID]
+        return (JSON_NULL if key is None else key), stored
+
+    def key(self, identity: Any) -> bytes | None:
+        return self.layout.row_key((_native(identity, JSON_NULL), None))
+
+    def field_column(self, path: str) -> FieldColumn | None:
+        steps = tuple(path.split("."))
+        if steps[0] == ID:
+            return FieldColumn(self.table.columns[0].id, ANY) if len(steps) == 1 else None
+        return None if any(step.isdigit() for step in steps) else FieldColumn(self.table.columns[1].id, JSON, steps)
+
+    def index_keys(self, index: Index | None) -> list[tuple[str, int]]:
+        if index is None:
+            return [(ID, 1)]
+        return [(".".join(map(str, part.path)) or ID, -1 if part.is_descending else 1) for part in index.columns]
+
+    def is_ordered(self, index: Index | None, path: str) -> bool:
+        return index is None or all(part.nulls_first != part.is_descending for part in index.columns)
+
+    def ranges(self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], low: Any, high: Any) -> list[ByteRange] | None:
+        null = JSON_NULL if keys is self.layout.keys else None
+        low, high = (None if bound is None else _native(bound, null) for bound in (low, high))
+        ranges = set()
+        for chosen in itertools.product(*[[_native(value, null) for value in alternatives] for alternatives in equal]):
+            if low is None and high is None:
+                ranges.add(keys.range(chosen))
+            else:
+                ranges.add(class_range(keys, chosen, low, high))
+        return sorted(ranges)
+
+    def ranges_without(self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], denied: Conjunct) -> list[ByteRange]:
+        null = JSON_NULL if keys is self.layout.keys else None
+        bound = _native(denied.value, null)
+        chosen = [[_native(value, null) for value in alternatives] for alternatives in equal]
+        return sorted({part for values_ in itertools.product(*chosen)
+                       for part in denied_ranges(keys, values_, denied.operator, bound)})
+
+    def with_id(self, document: Mapping[str, Any]) -> Document:
+        return {ID: ObjectId(), **document}
+
+    def identity(self, document: Document, row: Row) -> Any:
+        return document[ID]
+
+
+class SqlTable(DocumentTable):
+    """A strict table."""
+
+    def __init__(self, engine: QueryEngine, layout: TableLayout) -> None:
+        super().__init__(engine, layout)
+        self.names = [column.name for column in self.table.columns]
+        self.has_own_id = ID in self.names
+        self._key_positions = layout.key_positions
+
+    def encoded(self, row_key: bytes, row: Row) -> bytes:
+        fields: dict[str, Any] = {}
+        cells: Sequence[object] = row
+        if not self.has_own_id and all(cells[position] is not HIDDEN for position in self._key_positions):
+            fields[ID] = self._identity(row_key, row)
+        for name, value in zip(self.names, cells, strict=True):
+            if value is not HIDDEN:
+                fields[name] = _dated(value)
+        return _document.encode(fields)
+
+    def _identity(self, row_key: bytes, row: Row) -> Any:
+        if self.layout.has_hidden_key:
+            return self.layout.keys.codec.decode(row_key)[0] if row_key else None
+        if len(self._key_positions) == 1:
+            return _dated(row[self._key_positions[0]])
+        return {self.names[position]: _dated(row[position]) for position in self._key_positions}
+
+    def with_id(self, document: Mapping[str, Any]) -> Document:
+        return dict(document)
+
+    def with_key_of(self, old: Document, new: Document) -> Document:
+        names = [self.names[position] for position in self._key_positions]
+        return {**{name: old[name] for name in names if name in old}, **new}
+
+    def identity(self, document: Document, row: Row) -> Any:
+        return values.decode(self.encoded(b"", row)).get(ID)
+
+    def row(self, document: Document, old: Row | None) -> Sequence[Any]:
+        stored: Any = _document.decode(values.encode(document))
+        identity = MISSING if self.has_own_id else stored.pop(ID, MISSING)
+        for name in stored:
+            if name not in self.names:
+                raise UnknownField(f'table "{self.table.name}" has no column "{name}"; its fields are '
+                                   f'{", ".join(self.names)}')
+        if identity is not MISSING and old is None:
+            self._take_identity(identity, stored)
+        # Documents show some values with less precision than the column has: unchanged ones keep the old row's value.
+        before = {} if old is None else values.decode(self.encoded(b"", old))
+        row: list[Any] = []
+        for position, column in enumerate(self.table.columns):
+            value = stored.get(column.name, MISSING)
+            is_hidden = column.name not in before            # from the session's role
+            if old is not None and (value is MISSING if is_hidden else value is not MISSING and (
+                    values.encode(document[column.name]) == values.encode(before[column.name]))):
+                row.append(DEFAULT if column.generated is not None else old[position])
+            elif column.generated is not None or (value is MISSING and old is None):
+                row.append(DEFAULT)
+            elif value is MISSING or value is None:
+                row.append(None)
+            else:
+                row.append(_assigned(column.name, value, column.type))
+        if old is not None and any(row[position] != old[position] for position in self._key_positions):
+            raise ImmutableField("Performing an update on the path '_id' would modify the immutable field '_id', the "
+                                 f'primary key of table "{self.table.name}"')
+        return row
+
+    def _take_identity(self, identity: Any, stored: dict[str, Any]) -> None:
+        """A new document may also name its key as _id."""
+        if self.layout.has_hidden_key:
+            raise InvalidIdField(f'the _id of table "{self.table.name}", which has no primary key, is given by it')
+        names = [self.names[position] for position in self._key_positions]
+        key = identity if len(names) > 1 else {names[0]: identity}
+        if not isinstance(key, dict) or key.keys() != set(names) or any(
+                stored.setdefault(name, value) != value for name, value in key.items()):
+            raise InvalidIdField(f'the _id of table "{self.table.name}" is its primary key: {", ".join(names)}')
+        target = self.table.columns[self._key_positions[0]].type
+        if isinstance(identity, ObjectId):
+            try:
+                _assigned(names[0], key[names[0]], target)
+            except TypeMismatch:                             # by this error a client knows to leave its own _id out
+                raise InvalidIdField(f'the _id of table "{self.table.name}" is its column "{names[0]}" of type '
+                                     f"{target}, and cannot be an ObjectId") from None
+
+    def key(self, identity: Any) -> bytes | None:
+        value: Any = _document.decode(values.encode(identity))
+        if self.layout.has_hidden_key:
+            return self.layout.hidden_row_key(value) if type(value) in (int, values.Int64) else None
+        names = [self.names[position] for position in self._key_positions]
+        members = value if len(names) > 1 else {names[0]: value}
+        if not isinstance(members, dict) or members.keys() != set(names):
+            return None
+        row: list[Value] = [None] * len(self.names)
+        for position, name in zip(self._key_positions, names, strict=True):
+            try:
+                row[position] = _assigned(name, members[name], self.table.columns[position].type)
+            except (TypeMismatch, QueryError):
+                return None
+        return None if None in [row[position] for position in self._key_positions] else self.layout.row_key(row)
+
+    # ---- indexes
+
+    def field_column(self, path: str) -> FieldColumn | None:
+        if path == ID and not self.has_own_id and len(self._key_positions) == 1:
+            path = self.names[self._key_positions[0]]
+        column = self.table.column(path)
+        return None if column is None or column.type.kind in (Kind.JSON, Kind.ARRAY, Kind.ANY) else FieldColumn(
+            column.id, column.type)
+
+    def index_keys(self, index: Index | None) -> list[tuple[str, int]]:
+        if index is None:
+            return [(self.names[position], 1) for position in self._key_positions]
+        return [(self.table.column_by_id(part.column).name if part.column and not part.path else "",
+                 -1 if part.is_descending else 1) for part in index.columns]
+
+    def is_ordered(self, index: Index | None, path: str) -> bool:
+        if index is None:
+            return True
+        part = next(part for part in index.columns if part.column and self.table.column_by_id(part.column).name == path)
+        column = self.table.column_by_id(part.column or 0)
+        is_plain = not part.path and not index.is_multi_key and column.type.kind not in (Kind.FLOAT, Kind.DECIMAL)
+        return is_plain and (not column.is_nullable or part.nulls_first != part.is_descending)
+
+    def ranges(self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], low: Any, high: Any) -> list[ByteRange] | None:
+        last = keys.types[min(len(equal), len(keys.types) - 1)]
+        exact = [[_exactly(value, type_) for value in alternatives if not isinstance(value, Regex)]  # no row has one
+                 for alternatives, type_ in zip(equal, keys.types, strict=False)]
+        low, high = (None if bound is None else _exactly(bound, last) for bound in (low, high))
+        if MISSING in (low, high) or any(MISSING in chosen for chosen in exact):
+            return None
+        return sorted({keys.range(chosen, low, high) for chosen in itertools.product(*exact)})
+
+
+def _dated(value: Any) -> Any:
+    """A value of a column as one of a document: days and moments become BSON's dates, in UTC."""
+    if value is JSON_NULL:
+        return None
+    if isinstance(value, datetime.datetime):
+        return value if value.tzinfo is not None else value.replace(tzinfo=datetime.UTC)
+    if isinstance(value, datetime.date):
+        return datetime.datetime(value.year, value.month, value.day, tzinfo=datetime.UTC)
+    return value
+
+
+def _native(value: Any, null: Any) -> Any:
+    """A value in core's classes."""
+    native: Any = _document.decode(values.encode(value))
+    return null if native is None else native
+
+
+def _assigned(name: str, value: Any, target: Type) -> Any:
+    """A value of a document converted for a column. TypeMismatch, and the errors of casts."""
+    if target.kind is Kind.JSON:
+        return value
+    if isinstance(value, list) and target.element is not None:
+        element = target.element
+        return [None if item is None else _assigned(name, item, element) for item in value]
+    source = type_of(value)
+    if not can_cast(source, target, Context.EXPLICIT if target.enumeration or target.form else Context.ASSIGNMENT):
+        raise TypeMismatch(f'column "{name}" is of type {target}, the value is of type {source}')
+    return caster(source, target, False)(value)
+
+
+def _exactly(value: Any, target: Type) -> Any:
+    """The value of a column that equals a value of a document; MISSING: there is none."""
+    if value is None:
+        return None
+    native = _native(value, None)
+    try:
+        converted = _assigned("", native, target)
+        same = values.equal(values.decode_value(_document.encode(_dated(converted))), value)
+    except (TypeMismatch, QueryError, TypeError):
+        return MISSING
+    return converted if same else MISSING
+
+
+# -------------------------------------------------------------------- cache
+
+class _Tables(dict[int, DocumentTable]):
+    """By id."""
+
+
+def document_table(engine: QueryEngine, table: Table) -> DocumentTable:
+    """The shared object for a definition of a table."""
+    known = engine.shared(_Tables)
+    documents = known.get(table.id)
+    if documents is None or documents.table is not table:
+        layout = engine.tables.layouts.of(table)
+        documents = known[table.id] = (CollectionTable if table.is_flexible else SqlTable)(engine, layout)
+    return documents

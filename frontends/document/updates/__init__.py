@@ -1,0 +1,1 @@
+"""Updates: how a document changes."""

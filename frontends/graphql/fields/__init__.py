@@ -1,0 +1,1 @@
+"""The kinds of fields, and how each is compiled into a plan."""

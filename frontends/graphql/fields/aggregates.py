@@ -1,0 +1,122 @@
+"""Aggregates, of all rows or of groups.
+
+    flightAggregate(where: {month: {eq: 1}}) { count  avg { miles }  countDistinct { tail } }        one object
+    flightGroups(where: ...) { key { carrier month }  count  sum { miles } }                         one for each group
+    flightGroups(having: {count: {gt: 5}, sum: {miles: {lt: 900}}}) { ... }                          ... that passes
+
+Rows are grouped by the attributes that the request selects below `key` or orders by. The rows of a relation have both
+fields, too: there they are a correlated subquery of the outer row.
+"""
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from graphql import FieldNode, GraphQLArgument, GraphQLField, GraphQLInt, GraphQLList, GraphQLNonNull, GraphQLObjectType
+
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.wire.json_writer import ConvertedShape
+from phantomdb.core.query import plan
+from phantomdb.core.query.planning.rewrite import outputs
+from phantomdb.core.values import INT
+from phantomdb.frontends.graphql.fields.basic import where
+from phantomdb.frontends.graphql.planning.calls import Origin, rows_of
+from phantomdb.frontends.graphql.planning.compiler import (
+    SCHEMA_FIELD,
+    WHOLE_ROW,
+    Arguments,
+    Member,
+    RowSource,
+    SchemaField,
+    Selection,
+)
+from phantomdb.frontends.graphql.planning.conditions import value_of
+from phantomdb.frontends.graphql.planning.groups import Groups
+from phantomdb.frontends.graphql.schema.aggregate_functions import FUNCTIONS, result_types, type_kind
+from phantomdb.frontends.graphql.schema.inputs import Inputs
+from phantomdb.frontends.graphql.schema.model import Entity
+
+
+class Aggregates:
+    """Builds the types and fields of aggregates."""
+
+    def __init__(self, inputs: Inputs) -> None:
+        self._inputs = inputs
+        self._types: dict[tuple[str, int], Any] = {}
+
+    def field(self, entity: Entity, origin: Origin) -> GraphQLField:
+        type_ = self._type(entity)
+        return GraphQLField(GraphQLNonNull(type_), self._inputs.where_argument(entity),
+                            extensions={SCHEMA_FIELD: AggregateField(entity, origin, type_, is_grouped=False)})
+
+    def groups_field(self, entity: Entity, origin: Origin) -> GraphQLField:
+        arguments = {**self._inputs.where_argument(entity),
+                     "having": GraphQLArgument(self._inputs.group_where(entity)),
+                     "orderBy": GraphQLArgument(GraphQLList(GraphQLNonNull(self._inputs.group_order(entity)))),
+                     "limit": GraphQLArgument(GraphQLInt), "offset": GraphQLArgument(GraphQLInt)}
+        type_ = self._type(entity, is_grouped=True)
+        return GraphQLField(GraphQLNonNull(GraphQLList(GraphQLNonNull(type_))), arguments,
+                            extensions={SCHEMA_FIELD: AggregateField(entity, origin, type_, is_grouped=True)})
+
+    def _type(self, entity: Entity, *, is_grouped: bool = False) -> GraphQLObjectType:
+        kind = "Group" if is_grouped else "Aggregate"
+        object_type: GraphQLObjectType | None = self._types.get((kind, entity.relation.id))
+        if object_type is None:
+            fields = {"count": GraphQLField(GraphQLNonNull(GraphQLInt), description="Rows.")}
+            if is_grouped:
+                key = {name: GraphQLField(self._inputs.value_type(item.type))
+                       for name, item in entity.attributes.items()}
+                fields = {"key": GraphQLField(
+                    GraphQLNonNull(GraphQLObjectType(entity.types.of(entity, "GroupKey"), key)),
+                    description="Rows are grouped by the attributes selected here."), **fields}
+            fields |= {name: GraphQLField(GraphQLNonNull(type_)) for name in FUNCTIONS
+                       if (type_ := self._values(entity, name)) is not None}
+            object_type = self._types[kind, entity.relation.id] = GraphQLObjectType(
+                entity.types.of(entity, kind), fields)
+        return object_type
+
+    def _values(self, entity: Entity, function: str) -> GraphQLObjectType | None:
+        """The type of sum, min, ...: a field for each attribute that the function takes."""
+        kind = type_kind(function)
+        key = kind, entity.relation.id
+        if key not in self._types:
+            is_count = function == "countDistinct"
+            fields = {name: GraphQLField(GraphQLNonNull(GraphQLInt) if is_count else self._inputs.value_type(type_))
+                      for name, type_ in result_types(function, entity).items()}
+            self._types[key] = GraphQLObjectType(entity.types.of(entity, kind), fields) if fields else None
+        object_type: GraphQLObjectType | None = self._types[key]
+        return object_type
+
+
+@dataclass(frozen=True, slots=True)
+class AggregateField(SchemaField):
+    entity: Entity
+    origin: Origin
+    type: GraphQLObjectType
+    is_grouped: bool
+
+    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+               ) -> Member:
+        compiler, builder = selection.compiler, selection.compiler.builder
+        target, link = rows_of(source, self.entity, self.origin, arguments)
+        groups = Groups(target)
+        if self.is_grouped:
+            compiler.meter.add_list(arguments.get("limit"))
+        shape = groups.object(self.type, nodes)
+        order, having = groups.order(arguments.get("orderBy") or ()), groups.having(arguments.get("having"))
+        test = builder.both(link, where(target, arguments.get("where")))
+        node = target.node()
+        node = plan.Aggregate(node if test is None else plan.Filter(node, test), tuple(groups.keys.values()),
+                              tuple(groups.aggregates.values()))
+        if groups.rows.items:
+            node = plan.Project(node, (*[plan.Item(column, column) for column in outputs(node)], *groups.rows.items))
+        if self.is_grouped:
+            node = node if having is None else plan.Filter(node, having)
+            node = plan.Sort(node, builder.ordered(order)) if order else node
+            limit, offset = (None if arguments.get(name) is None else value_of(builder, arguments[name], INT)
+                             for name in ("limit", "offset"))
+            node = node if limit is None and offset is None else plan.Limit(node, limit, offset)
+        index = selection.output_index(selection.computed(groups.rows.rows(node), "groups"))
+        if self.is_grouped:
+            return Member(index, WHOLE_ROW, compiler.list_shape(shape), False)
+        return Member(index, WHOLE_ROW, ConvertedShape(lambda rows: rows[0], shape, False), False)

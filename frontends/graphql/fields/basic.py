@@ -1,0 +1,286 @@
+"""Fields with values and rows: how columns, relations, lists and keys of the schema are compiled.
+
+    miles                        AttributeField      a column
+    airline { ... }              RowField            LEFT JOIN
+    booking(where: ...) { ... }  RowsField           a subquery whose rows are one value; as a root field, the query
+    flightById(id: 1) { ... }    KeyField            the query with a condition on a key
+
+Aggregates over a relation can filter and order rows:
+
+    flight(where: {bookingAggregate: {count: {gt: 5}, where: {paid: {eq: true}}}})         EXISTS, over an aggregate
+    flight(orderBy: [{bookingAggregate: {sum: {price: DESC}}}])                            a join of the groups
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from typing import Any
+
+from graphql import FieldNode, GraphQLError
+
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.wire.json_writer import JsonShape
+from phantomdb.core.query import plan
+from phantomdb.core.query.builder import Builder
+from phantomdb.core.values import BOOL, INT, Kind
+from phantomdb.frontends.graphql.planning.calls import Origin, rows_of
+from phantomdb.frontends.graphql.planning.compiler import (
+    WHOLE_ROW,
+    Arguments,
+    CompiledField,
+    Compiler,
+    Member,
+    RowSource,
+    SchemaField,
+    Selection,
+    join_condition,
+)
+from phantomdb.frontends.graphql.planning.conditions import AT, Slot, at_path, combine_conditions, condition, value_of
+from phantomdb.frontends.graphql.planning.groups import GroupedSource, Groups
+from phantomdb.frontends.graphql.schema.model import AGGREGATE, CONNECTIVES, Attribute, Entity, Key, Relation
+from phantomdb.frontends.graphql.schema.scalars import identity_shape_of, loose_shape_of, scalar_of, shape_of
+
+
+@dataclass(frozen=True, slots=True)
+class AttributeField(SchemaField):
+    attribute: Attribute
+
+    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+               ) -> Member:
+        item, value, path = self.attribute, source.value(self.attribute), arguments.get("path")
+        shape = shape_of(item.type)
+        if source.entity.is_collection:
+            shape = identity_shape_of(item.type) if not item.path else shape if value.type.kind is not Kind.ANY else \
+                loose_shape_of(item.type)
+        if path is not None:                                 # into a JSON value
+            value = at_path(source.builder, value, path)
+        return Member(selection.output_index(value), WHOLE_ROW, shape, item.is_nullable or path is not None)
+
+
+@dataclass(frozen=True, slots=True)
+class RowField(SchemaField):
+    """The single row of a relation."""
+
+    relation: Relation
+
+    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+               ) -> Member:
+        relation, compiler = self.relation, selection.compiler
+        target = selection.join(source, relation)
+        presence = selection.output_index(target.value(relation.target_attributes[0]))
+        shape = compiler.object(selection, target, compiler.schema.object_type(target.entity), nodes)
+        return Member(WHOLE_ROW, presence, shape, relation.is_nullable)
+
+
+@dataclass(frozen=True, slots=True)
+class RowsField(SchemaField):
+    """All rows of `entity`, those that a relation gives the outer row, or those of a function."""
+
+    entity: Entity
+    origin: Origin = None
+
+    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+               ) -> Member:
+        target, test = rows_of(source, self.entity, self.origin, arguments)
+        rows, node, shape = select_rows(Selection(target), nodes, arguments, test)
+        index = selection.output_index(selection.computed(rows.rows(node), self.entity.name))
+        return Member(index, WHOLE_ROW, shape, False)
+
+    def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> CompiledField:
+        source, _ = rows_of(RowSource(compiler, None), self.entity, self.origin, arguments)
+        rows, node, shape = select_rows(Selection(source), nodes, arguments, None)
+        return CompiledField(name, nodes, rows.query(node), shape, False, lambda fetched: fetched,
+                             frozenset(compiler.tables))
+
+
+@dataclass(frozen=True, slots=True)
+class KeyField(SchemaField):
+    """The row with these values of a key."""
+
+    entity: Entity
+    key: Key
+
+    def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> CompiledField:
+        return row_field(compiler, name, nodes, self.entity, lambda source: key_test(source, self.key, arguments))
+
+
+def row_field(compiler: Compiler, name: str, nodes: Sequence[FieldNode], entity: Entity,
+              test: Callable[[RowSource], plan.Expression | None]) -> CompiledField:
+    """A root field with the single row that passes the test."""
+    rows = Selection(RowSource(compiler, entity))
+    shape = compiler.object(rows, rows.source, compiler.schema.object_type(entity), nodes)
+    node = rows.node(test(rows.source), (), None, None)
+    return CompiledField(name, nodes, rows.query(node), shape, True, lambda fetched: fetched[0] if fetched else None,
+                         frozenset(compiler.tables))
+
+
+def key_test(source: RowSource, key: Key, arguments: Arguments) -> plan.Expression:
+    """Whether a row has the key in the arguments."""
+    builder = source.builder
+    test = builder.both(*(builder.compare("=", source.value(item),
+                                          value_of(builder, arguments[item.name], scalar_of(item.type).type))
+                          for item in key.attributes))
+    assert test is not None
+    return test
+
+
+def select_rows(rows: Selection, nodes: Sequence[FieldNode], arguments: Arguments, test: plan.Expression | None
+             ) -> tuple[Selection, plan.Node, JsonShape]:
+    """(rows, their plan, shape of the list) for the arguments of a list and a `test`."""
+    source, compiler = rows.source, rows.compiler
+    compiler.meter.add_list(arguments.get("limit"))
+    shape = compiler.object(rows, source, compiler.schema.object_type(source.entity), nodes)
+    before = Selection(source)
+    order = order_of(before, arguments.get("orderBy") or ())
+    node = rows.node(compiler.builder.both(test, where(source, arguments.get("where"))), order,
+                     row_count(compiler, arguments), rows_skipped(compiler, arguments), before)
+    return rows, node, compiler.list_shape(shape)
+
+
+def _count(builder: Builder, count: Any) -> plan.Expression | None:
+    return None if count is None else value_of(builder, count, INT)
+
+
+def rows_skipped(compiler: Compiler, arguments: Arguments) -> plan.Expression | None:
+    return _count(compiler.builder, arguments.get("offset"))
+
+
+def row_count(compiler: Compiler, arguments: Arguments) -> plan.Expression | None:
+    """How many rows to read: at most one more than the limits allow, which is enough to see that there are too many."""
+    builder, most, limit = compiler.builder, compiler.meter.limits.page_rows, arguments.get("limit")
+    if most is None or isinstance(limit, int):
+        return _count(builder, limit)
+    enough = builder.literal(most + 1)
+    return builder.call("least", [value_of(builder, limit, INT), enough]) if isinstance(limit, Slot) else enough
+
+
+# -------------------------------------------------------------------- where
+
+def where(source: RowSource, conditions: Mapping[str, Any] | None) -> plan.Expression | None:
+    """All conditions of a where; None: there are none."""
+    builder = source.builder
+    terms: list[plan.Expression | None] = []
+    for name, tests in (conditions or {}).items():
+        if tests is None:
+            continue
+        if name in CONNECTIVES:
+            terms.append(combine_conditions(builder, name, tests, partial(where, source)))
+        elif (attribute := source.entity.attributes.get(name)) is not None:
+            terms.append(_attribute_condition(source, attribute, tests))
+        elif (relation := source.entity.relations.get(name)) is not None:
+            terms.append(_exists(source, relation, tests))
+        else:
+            relation = source.entity.relations[name.removesuffix(AGGREGATE)]
+            terms.append(_aggregate_test(source, relation, tests))
+    return builder.both(*terms)
+
+
+def _attribute_condition(source: RowSource, attribute: Attribute, tests: Mapping[str, Any] | None
+                         ) -> plan.Expression | None:
+    if tests is None or not attribute.members:
+        return None if tests is None else condition(source.builder, source.value(attribute), attribute, dict(tests))
+    return source.builder.both(*(_attribute_condition(source, member, tests.get(member.name))
+                                 for member in attribute.members))
+
+
+def _exists(source: RowSource, relation: Relation, tests: Mapping[str, Any]) -> plan.Expression:
+    """Whether a row of the relation passes."""
+    target = RowSource(source.compiler, source.compiler.schema.entities[relation.target])
+    test = source.builder.both(join_condition(source, target, relation), where(target, tests))
+    assert test is not None
+    return plan.Subquery(BOOL, plan.SubqueryKind.EXISTS, plan.Filter(target.node(), test), ())
+
+
+def _aggregate_test(source: RowSource, relation: Relation, conditions: Mapping[str, Any]) -> plan.Expression:
+    """Whether the rows of a relation, taken together, pass the conditions."""
+    target = RowSource(source.compiler, source.compiler.schema.entities[relation.target])
+    groups = Groups(target)
+    having = groups.having({name: tests for name, tests in conditions.items() if name != "where"})
+    rows = source.builder.both(join_condition(source, target, relation), where(target, conditions.get("where")))
+    assert rows is not None
+    node: plan.Node = plan.Aggregate(plan.Filter(target.node(), rows), (), tuple(groups.aggregates.values()))
+    node = node if having is None else plan.Filter(node, having)
+    return plan.Subquery(BOOL, plan.SubqueryKind.EXISTS, node, ())
+
+
+def require_conditions(entity: Entity, conditions: Mapping[str, Any], entities: Mapping[int, Entity]) -> None:
+    """GraphQLError: the where of a mutation names something without testing it, as when a program has no value for it.
+    Without that test more rows would pass. {} stands for all rows, and for any row of a relation."""
+    for name, tests in conditions.items():
+        if name in CONNECTIVES:
+            parts = tests if isinstance(tests, list) else [tests]
+            if not all(parts) or (name == "and" and not parts):
+                raise _missing_condition(name)
+            for part in parts:
+                require_conditions(entity, part, entities)
+        elif (attribute := entity.attributes.get(name)) is not None:
+            _require_tests(name, attribute, tests)
+        elif tests is None:
+            raise _missing_condition(name)
+        elif name not in entity.relations:
+            require_aggregates(name, tests)
+            relation = entity.relations[name.removesuffix(AGGREGATE)]
+            require_conditions(entities[relation.target], tests.get("where") or {}, entities)
+        else:
+            require_conditions(entities[entity.relations[name].target], tests, entities)
+
+
+def _require_tests(path: str, attribute: Attribute, tests: Mapping[str, Any] | None) -> None:
+    if not tests:
+        raise _missing_condition(path)
+    members = {item.name: item for item in attribute.members}
+    for name, inner in tests.items():
+        if name in members:
+            _require_tests(f"{path}.{name}", members[name], inner)
+        elif name == AT and (not inner or any(len(item) == 1 for item in inner)):        # a path alone
+            raise _missing_condition(f"{path}.{name}")
+
+
+def require_aggregates(name: str, conditions: Mapping[str, Any]) -> None:
+    """GraphQLError: an aggregate has no test."""
+    tests = [inner for function, item in conditions.items() if function != "where"
+             for inner in ([item] if function == "count" else (item or {"": None}).values())]
+    if not tests or not all(tests):
+        raise _missing_condition(name)
+
+
+def _missing_condition(name: str) -> GraphQLError:
+    return GraphQLError(f"where: {name} has no condition, so more rows would be changed; give it one or leave it out")
+
+
+# -------------------------------------------------------------------- orderBy
+
+def order_of(rows: Selection, order: Sequence[Mapping[str, Any]]) -> list[plan.SortKey]:
+    """The keys of orderBy, then the primary key, so that the order of rows is always the same. Joins the other tables
+    that orderBy names to `rows`."""
+    keys: dict[plan.Expression, plan.SortKey] = {}
+    for item in order:
+        source = rows.source
+        [(name, value)] = item.items()
+        while name in source.entity.relations:
+            source = rows.join(source, source.entity.relations[name])
+            [(name, value)] = value.items()
+        attribute = source.entity.attributes.get(name)
+        while attribute is not None and attribute.members:
+            [(name, value)] = value.items()
+            attribute = next(item for item in attribute.members if item.name == name)
+        if attribute is None:
+            relation = source.entity.relations[name.removesuffix(AGGREGATE)]
+            expression, value = _aggregate_key(rows, source, relation, value)
+        else:
+            expression = source.value(attribute)
+        keys.setdefault(expression, plan.SortKey(expression, *value))
+    is_descending = bool(keys) and next(reversed(keys.values())).is_descending
+    for expression in rows.source.row_key():
+        keys.setdefault(expression, plan.SortKey(expression, is_descending, is_descending))
+    return list(keys.values())
+
+
+def _aggregate_key(rows: Selection, source: RowSource, relation: Relation, order: Mapping[str, Any]
+                   ) -> tuple[plan.Expression, Any]:
+    """(expression, order) for rows that are ordered by an aggregate over a relation."""
+    [(function, value)] = order.items()
+    name = ""
+    if isinstance(value, dict):
+        [(name, value)] = value.items()
+    return rows.join_as(GroupedSource, source, relation).aggregate(function, name), value

@@ -1,0 +1,210 @@
+"""Mutations: write rows with core's writers, and read them back with a query.
+
+    insertFlight(rows: [{id: 9  airline: {code: "ZZ" ...}  booking: [{...}]}]) { id airline { name } }
+    updateFlight(where: {...}, set: {miles: 5}) { ... }        updateFlightById(id: 9, inc: {miles: 1}) { ... }
+    upsertFlight(rows: [{id: 9 ...}], by: ID) { ... }          new rows, or new values for rows with the same key
+    deleteFlight(where: {...}) { ... }                         deleteFlightById(id: 9) { ... }
+
+The input may contain rows of relations: writing.py. All fields of a request are one transaction: if one fails, nothing
+is written, and `data` is null.
+"""
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from string import digits
+from typing import Any
+
+from graphql import (
+    FieldNode,
+    GraphQLArgument,
+    GraphQLEnumType,
+    GraphQLError,
+    GraphQLField,
+    GraphQLInputObjectType,
+    GraphQLInt,
+    GraphQLList,
+    GraphQLNonNull,
+    ListValueNode,
+    ObjectValueNode,
+    ValueNode,
+    VariableNode,
+    get_named_type,
+)
+
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.wire import json_writer
+from phantomdb.core._ext.wire.json_writer import JsonShape, ValueShape
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import InsufficientPrivilege
+from phantomdb.core.values import BYTES, array
+from phantomdb.frontends.graphql.fields.basic import key_test, require_conditions, where
+from phantomdb.frontends.graphql.fields.writing import MutationWriter, changes_of
+from phantomdb.frontends.graphql.library import VariableValues, argument, get_argument_values
+from phantomdb.frontends.graphql.planning.compiler import (
+    SCHEMA_FIELD,
+    Arguments,
+    Compiler,
+    RowSource,
+    Run,
+    SchemaField,
+    Selection,
+)
+from phantomdb.frontends.graphql.schema.base import SchemaBase
+from phantomdb.frontends.graphql.schema.model import Entity, Key
+from phantomdb.frontends.graphql.schema.names import Names
+
+WRITTEN_ARGUMENTS = ("rows", "set", "inc")   # read when a mutation runs: no plan depends on them
+
+
+def mutations(schema: SchemaBase, entity: Entity) -> list[tuple[int, GraphQLField]]:
+    """The fields of Mutation for an entity, in the order of mutation_names(), each with the id of its table or key."""
+    fields: list[tuple[int, GraphQLField]] = []
+    for number, verb, key in _kinds(entity):
+        type_ = GraphQLNonNull(GraphQLInt) if not entity.row_key else schema.rows_type(entity) if key is None else \
+            schema.object_type(entity)
+        fields.append((number, GraphQLField(
+            type_, _arguments(schema, entity, verb, key), extensions={SCHEMA_FIELD: MutationField(entity, verb, key)},
+            description=None if entity.row_key else "The number of new rows, which this role may not read.")))
+    return fields
+
+
+def mutation_names(entity: Entity) -> list[tuple[int, str]]:
+    """The ids and names of mutations()."""
+    base = entity.base_type
+    return [(number, verb + base + ("" if key is None else key.name)) for number, verb, key in _kinds(entity)]
+
+
+def _kinds(entity: Entity) -> list[tuple[int, str, Key | None]]:
+    verbs = entity.verbs
+    return [*((entity.relation.id, verb, None) for verb in verbs),
+            *((key.index, verb, key) for key in entity.keys for verb in ("update", "delete") if verb in verbs)]
+
+
+def _arguments(schema: SchemaBase, entity: Entity, verb: str, key: Key | None) -> dict[str, GraphQLArgument]:
+    inputs = schema.inputs
+
+    def several(type_: Any) -> GraphQLArgument:
+        return GraphQLArgument(GraphQLNonNull(GraphQLList(GraphQLNonNull(type_))))
+
+    if verb == "insert":
+        return {"rows": several(inputs.insert(entity))}
+    if verb == "upsert":
+        taken = Names()
+        names = {taken.take(_constant(key.name.removeprefix("By"))): key.index for key in entity.upsert_keys}
+        by = GraphQLEnumType(entity.types.of(entity, "Key"), names)
+        return {"rows": several(inputs.upsert(entity)),
+                "by": argument(GraphQLNonNull(by), next(iter(names)), "The key that tells whether the row exists.")}
+    wanted = inputs.key_arguments(key) if key is not None else {
+        "where": GraphQLArgument(GraphQLNonNull(inputs.where(entity)), description="{} for all rows.")}
+    return wanted if verb == "delete" else wanted | {
+        name: GraphQLArgument(type_) for name, type_ in inputs.changes(entity).items()}
+
+
+def _constant(name: str) -> str:
+    """IdAndName -> ID_AND_NAME"""
+    return re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", name).upper()
+
+
+def _require_variables(node: ValueNode, type_: Any, variables: VariableValues) -> None:
+    """GraphQLError: a where in the text has a variable without a value. Its condition would be left out."""
+    type_ = get_named_type(type_)
+    if isinstance(node, ListValueNode):
+        for item in node.values:
+            _require_variables(item, type_, variables)
+    elif isinstance(node, ObjectValueNode) and isinstance(type_, GraphQLInputObjectType):
+        is_where = type_.name.rstrip(digits).endswith("Where")           # a name that was taken ends with a number
+        for field in node.fields:
+            if is_where and isinstance(field.value, VariableNode) and field.value.name.value not in variables.coerced:
+                raise GraphQLError(f"where: ${field.value.name.value} was not given, so more rows would be changed",
+                                   field.value)
+            _require_variables(field.value, type_.fields[field.name.value].type, variables)
+
+
+@dataclass(frozen=True, slots=True)
+class CompiledMutation:
+    """A compiled field of Mutation. `target`: the rows to change, each beginning with its key, and for a deletion with
+    the selected fields. `returned`: the selected fields of the written rows, by their keys; None if nothing is selected
+    that has to be read."""
+
+    name: str
+    nodes: Sequence[FieldNode]
+    shape: JsonShape
+    is_nullable: bool
+    schema_field: MutationField
+    schema: SchemaBase
+    target: plan.Query | None
+    returned: plan.Query | None
+
+    def run(self, run: Run) -> Any:
+        session = run.session
+        mutation_type = self.schema.graphql.mutation_type
+        assert mutation_type is not None
+        definition = mutation_type.fields[self.nodes[0].name.value]
+        arguments = get_argument_values(definition, self.nodes[0], run.variables)
+        writer = MutationWriter(run, self.schema)
+        rows: list[Any] = []
+        if self.target is not None:
+            rows = session.executor.execute(self.target, run.rows, run.parameters, "").fetchall()
+        entity, keys = self.schema_field.entity, []
+        match self.schema_field.verb:
+            case "insert":
+                keys = [key for key, _ in writer.insert(entity, arguments["rows"])]
+            case "upsert":
+                keys = [key for key, _ in writer.upsert(entity, arguments["rows"], arguments["by"])]
+            case "update":
+                keys = writer.update(entity, [row[0] for row in rows], *changes_of(arguments))
+            case _:
+                kept = writer.delete(entity, [row[0] for row in rows])
+                rows = [row for row in rows if row[0] not in kept]
+        keys = writer.finish(entity, keys)
+        if self.returned is not None:
+            rows = session.executor.by_keys(self.returned, run.rows, [*run.parameters, keys])
+            if len(rows) < len(set(keys)) and self.schema.rights.has_policies(entity.table):
+                raise InsufficientPrivilege(
+                    f'new row violates row-level security policy for table "{entity.table.name}": the role may not '
+                    "read it, so select only __typename", table=entity.table.name)
+        elif self.schema_field.verb != "delete":
+            rows = [()] * len(keys)
+        if not entity.row_key:
+            return len(rows)
+        return rows if not self.is_nullable else rows[0] if rows else None
+
+
+@dataclass(frozen=True, slots=True)
+class MutationField(SchemaField):
+    """`verb`: insert, update, upsert or delete. `key`: identifies the single row of the field."""
+
+    entity: Entity
+    verb: str
+    key: Key | None
+
+    def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> CompiledMutation:
+        schema = compiler.schema
+        target = returned = shape = None
+        mutation_type = schema.graphql.mutation_type
+        assert mutation_type is not None
+        taken = mutation_type.fields[nodes[0].name.value].args
+        for node in nodes[0].arguments or ():
+            _require_variables(node.value, taken[node.name.value].type, compiler.variables)
+        if not self.entity.row_key:
+            return CompiledMutation(name, nodes, ValueShape(json_writer.INTEGER), False, self, schema, None, None)
+        type_ = schema.object_type(self.entity)
+        if "where" in arguments:
+            require_conditions(self.entity, arguments["where"], schema.entities)
+        if self.verb in ("update", "delete"):
+            rows = Selection(RowSource(compiler, self.entity))
+            rows.output_index(rows.source.column(plan.ROW_KEY))
+            if self.verb == "delete":
+                shape = compiler.object(rows, rows.source, type_, nodes)
+            test = where(rows.source, arguments["where"]) if self.key is None else key_test(
+                rows.source, self.key, arguments)
+            target = rows.query(rows.node(test, (), None, None))
+        if shape is None:
+            keys = plan.Parameter(array(BYTES), compiler.parameter_count)
+            rows = Selection(RowSource(compiler, self.entity, keys))
+            shape = compiler.object(rows, rows.source, type_, nodes)
+            if rows.outputs or not schema.rights.has_policies(self.entity.table):
+                returned = rows.query(rows.node(None, (), None, None))
+        return CompiledMutation(name, nodes, shape if self.key is not None else compiler.list_shape(shape),
+                                self.key is not None, self, schema, target, returned)

@@ -1,0 +1,354 @@
+"""Writes the rows of a mutation, with the rows of relations inside them.
+
+    insertFlight(rows: [{id: 9  airline: {code: "ZZ" ...}  booking: [{passenger: "Ada"}]}])     new rows with a new row
+    updateFlightById(id: 9, set: {
+      airline: {connect: {name: {eq: "Zed"}}}                   the row it refers to: insert, connect, update or delete
+      booking: {delete: {}  insert: [{passenger: "Bob"}]} })    rows that refer to it: the same actions, for several
+
+New rows are one statement: it writes the rows that a row refers to first, then the row, then the rows that refer to it,
+fills in the columns between them, and checks constraints at the end. For existing rows, each action on related rows is
+a statement of its own, row by row. Deletions come first, then updates, connections and insertions, so that no new row
+is deleted. """
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from decimal import Decimal
+from typing import Any
+
+from graphql import GraphQLError
+
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import RowNotWanted
+from phantomdb.core.query.functions.registry import resolve
+from phantomdb.core.query.values.casts import caster
+from phantomdb.core.tables.rows import DEFAULT
+from phantomdb.core.tables.statement import RowStatement
+from phantomdb.core.values import BIGINT, array
+from phantomdb.frontends.graphql.fields.basic import require_conditions, where
+from phantomdb.frontends.graphql.library import VariableValues
+from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS, Meter
+from phantomdb.frontends.graphql.planning.compiler import Compiler, RowSource, Run, Selection
+from phantomdb.frontends.graphql.planning.conditions import Slot, value_of
+from phantomdb.frontends.graphql.planning.slots import type_of, with_slots
+from phantomdb.frontends.graphql.schema.base import SchemaBase
+from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Relation
+from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE, scalar_of
+
+Row = tuple[Any, ...]
+Written = list[tuple[bytes, Row]]        # (row key, row)
+Values = dict[tuple[int, tuple[str, ...]], Any]              # by column and path of the field in it
+
+
+class MutationWriter:
+    """Runs the statements of one field."""
+
+    def __init__(self, run: Run, schema: SchemaBase) -> None:
+        self._run, self._schema = run, schema
+        self._statement = RowStatement(run.rows)
+        self._counts: dict[int, int] = {}
+        self._row_count = 0
+        self._has_steps = False
+
+    def finish(self, entity: Entity, keys: list[bytes]) -> list[bytes]:
+        """Checks all constraints that are not deferred. Returns the keys of the rows that still exist."""
+        self._statement.finish()
+        for table, count in self._counts.items():
+            self._run.session.engine.figures.note(table, count)
+        if not self._has_steps:
+            return keys
+        layout = self._run.rows.layout(entity.table.id)      # actions on relations may have deleted some
+        return [key for key in keys if self._run.rows.get(layout, key) is not None]
+
+    def _step(self) -> None:
+        """Begins another statement."""
+        self._statement.finish()
+        self._statement = RowStatement(self._run.rows)
+        self._has_steps = True
+
+    def _note(self, entity: Entity, count: int) -> None:
+        self._counts[entity.table.id] = self._counts.get(entity.table.id, 0) + count
+
+    # ---------------------------------------------------------------- new rows
+
+    def insert(self, entity: Entity, rows: Sequence[Mapping[str, Any]], link: Values | None = None) -> Written:
+        """Inserts rows, and the rows of their relations. `link`: values that refer to the outer row."""
+        writer = self._statement.writer(entity.table.id)
+        written: Written = []
+        self._note(entity, len(rows))
+        self._require_room(len(rows))
+        for item in rows:
+            values = {**_values(entity, item), **(link or {})}
+            for relation in entity.relations.values():
+                if relation.refers and item.get(relation.name) is not None:
+                    target = self._schema.entities[relation.target]
+                    [(_, parent)] = self.insert(target, [item[relation.name]])
+                    _refer(relation, values, target, parent)
+            row = writer.insert(_changed(entity, values)(None))
+            if row is None:
+                raise RowNotWanted(table=entity.table.name)
+            written.append((writer.last_key, row))
+            for name, relation in entity.relations.items():
+                below = item.get(name)
+                if below is not None and not relation.refers:
+                    self.insert(self._schema.entities[relation.target], below if relation.is_list else [below],
+                                _link(entity, row, relation))
+        return written
+
+    def upsert(self, entity: Entity, rows: Sequence[Mapping[str, Any]], index: int) -> Written:
+        """Inserts rows, or updates the rows with the same key."""
+        writer = self._statement.writer(entity.table.id)
+        written: Written = []
+        self._note(entity, len(rows))
+        self._require_room(len(rows))
+        before: list[Row | None] = []
+        places = [(item.column, item.path) for key in entity.keys if key.index == index for item in key.attributes]
+        for item in rows:
+            values = self._with_references(entity, item)
+            wanted = tuple([values.get(place) for place in places])
+            key = None if None in wanted else writer.holder(index, wanted)
+            old = None if key is None else self._run.rows.get(writer.layout, key)
+            if key is None or old is None:
+                row = writer.insert(_changed(entity, values)(None))
+                if row is None:
+                    raise RowNotWanted(table=entity.table.name)
+                written.append((writer.last_key, row))
+            elif (row := writer.update(key, old, _changed(entity, _without(values, places))(old))) is not None:
+                written.append((writer.last_key, row))
+            elif all(key != earlier for earlier, _ in written):
+                raise RowNotWanted(table=entity.table.name)
+            else:
+                raise GraphQLError("two of the rows have the same key")
+            before.append(old)
+        for item, old, (_, row) in zip(rows, before, written, strict=True):
+            self._write_related(entity, item, old, row)
+        return written
+
+    def _require_room(self, count: int) -> None:
+        self._row_count += count
+        most = self._schema.limits.written_rows
+        if most is not None and self._row_count > most:
+            raise GraphQLError(f"a request may write {most} rows", extensions={"code": TOO_MANY_ROWS})
+
+    # ---------------------------------------------------------------- existing rows
+
+    def update(self, entity: Entity, keys: Sequence[bytes], changes: Mapping[str, Any],
+               increments: Mapping[str, Any] | None = None) -> list[bytes]:
+        """Updates rows and returns their new keys."""
+        if len(keys) > 1 and (name := next((name for name, relation in entity.relations.items() if not relation.refers
+                                            and (changes.get(name) or {}).get("connect")), None)):
+            raise GraphQLError(f"{name}: a row cannot be connected to {len(keys)} rows")
+        writer = self._statement.writer(entity.table.id)
+        values = self._with_references(entity, changes)
+        change = _changed(entity, values) if not increments else _incremented(entity, values, increments)
+        updated: list[tuple[bytes, Row, Row]] = []
+        for key in keys:
+            old = self._run.rows.get(writer.layout, key)
+            row = None if old is None else writer.update(key, old, change(old))
+            if old is not None and row is not None:
+                updated.append((writer.last_key, old, row))
+        self._note(entity, len(updated))
+        for _, old, row in updated:
+            self._write_related(entity, changes, old, row)
+        return [key for key, _, _ in updated]
+
+    def delete(self, entity: Entity, keys: Sequence[bytes]) -> set[bytes]:
+        """Returns the keys of the rows that a trigger has kept."""
+        writer = self._statement.writer(entity.table.id)
+        kept = {key for key in keys if not writer.delete(key) and self._run.rows.get(writer.layout, key) is not None}
+        self._note(entity, len(keys) - len(kept))
+        return kept
+
+    # ---------------------------------------------------------------- relations of existing rows
+
+    def _with_references(self, entity: Entity, inputs: Mapping[str, Any]) -> Values:
+        """The values of a row, including the references to the rows that it is connected to."""
+        values = _values(entity, inputs)
+        for relation in entity.relations.values():
+            if relation.refers and inputs.get(relation.name):
+                [(verb, what)] = inputs[relation.name].items()
+                target = self._schema.entities[relation.target]
+                if verb == "insert":
+                    [(_, parent)] = self.insert(target, [what])
+                    _refer(relation, values, target, parent)
+                elif verb == "connect":
+                    _refer(relation, values, target, self._one(target, what)[1])
+                elif verb == "delete" and what:
+                    _refer(relation, values, target, None)
+        return values
+
+    def _write_related(self, entity: Entity, inputs: Mapping[str, Any], old: Row | None, row: Row) -> None:
+        """Runs the actions on the relations of a row, after the row is written. `old`: the row before that."""
+        for name, relation in entity.relations.items():
+            actions, target = inputs.get(name), self._schema.entities[relation.target]
+            if not actions:
+                continue
+            if not relation.refers:
+                self._write_children(target, relation, actions if relation.is_list else _as_lists(actions), entity, row)
+            elif actions.get("update") is not None:
+                self._step()
+                self.update(target, self._related(target, relation, entity, row), actions["update"])
+            elif actions.get("delete") and old is not None:
+                self._step()
+                self.delete(target, self._related(target, relation, entity, old))
+
+    def _write_children(self, target: Entity, relation: Relation, actions: Mapping[str, Any], entity: Entity, row: Row
+                        ) -> None:
+        link = _link(entity, row, relation)
+        if actions.get("delete") is not None:
+            self._step()
+            self.delete(target, self._related(target, relation, entity, row, actions["delete"]))
+        for item in actions.get("update") or ():
+            self._step()
+            self.update(target, self._related(target, relation, entity, row, item["where"]), *changes_of(item))
+        for wanted in actions.get("connect") or ():
+            self._step()
+            key, child = self._one(target, wanted)
+            self._statement.writer(target.table.id).update(key, child, _changed(target, link)(child))
+        if actions.get("insert"):
+            self._step()
+            self.insert(target, actions["insert"], link)
+
+    def _related(self, target: Entity, relation: Relation, entity: Entity, row: Row,
+                 conditions: Mapping[str, Any] | None = None) -> list[bytes]:
+        """Keys of the rows that are related to a row and pass a where."""
+        values = [_value_of(entity, row, own) for own in relation.attributes]
+        return [] if None in values else self._search(target, conditions or {}, relation.target_attributes, values)
+
+    def _one(self, entity: Entity, conditions: Mapping[str, Any]) -> tuple[bytes, Row]:
+        """The single row that passes a where."""
+        keys = self._search(entity, conditions)
+        row = self._run.rows.get(self._run.rows.layout(entity.table.id), keys[0]) if len(keys) == 1 else None
+        if row is None:
+            raise GraphQLError(f"connect takes one row of {entity.name}, and {len(keys)} pass")
+        return keys[0], row
+
+    def _search(self, entity: Entity, conditions: Mapping[str, Any], attributes: Sequence[Attribute] = (),
+                values: Sequence[Any] = ()) -> list[bytes]:
+        """Keys of the rows that pass a where and have the values."""
+        parameters, types = list(values), tuple(map(type_of, values))
+        test, form = with_slots(conditions, self._schema.inputs.where(entity), parameters)
+        searches, key = self._schema.searches, (entity.relation.id, form, attributes, types)
+        query = searches.get(key)
+        if query is None:
+            require_conditions(entity, conditions, self._schema.entities)
+            compiler = Compiler(self._schema, {}, VariableValues({}, {}), Meter(self._schema.limits), len(parameters))
+            rows = Selection(RowSource(compiler, entity))
+            rows.output_index(rows.source.column(plan.ROW_KEY))
+            builder = compiler.builder
+            links = [builder.compare("=", rows.source.value(item), value_of(builder, Slot(index), type_))
+                     for index, (item, type_) in enumerate(zip(attributes, types, strict=True))]
+            query = rows.query(rows.node(builder.both(*links, where(rows.source, test)), (), None, None))
+            searches.put(key, query)
+        result = self._run.session.executor.execute(query, self._run.rows, parameters, "")
+        return [key for key, in result.fetchall()]
+
+
+def changes_of(arguments: Mapping[str, Any]) -> tuple[Mapping[str, Any], Mapping[str, Any] | None]:
+    """`set` and `inc` of an update. GraphQLError: it has neither."""
+    if arguments.get("set") is None and arguments.get("inc") is None:
+        raise GraphQLError("an update needs set or inc")
+    return arguments.get("set") or {}, arguments.get("inc")
+
+
+def _incremented(entity: Entity, values: Values, increments: Mapping[str, Any]) -> Callable[[Row], list[Any]]:
+    """_changed(), with numbers added to those of the row. NULL stays NULL, as in SQL; a field that a document lacks
+    counts as 0, as in MongoDB."""
+    steps = [(entity.attributes[name], step) for name, step in increments.items() if step is not None]
+    for item, _ in steps:
+        if (item.column, item.path) in values:
+            raise GraphQLError(f"{item.name} is in both set and inc: leave one of them out")
+
+    def change(old: Row) -> list[Any]:
+        sums = {(item.column, item.path): _sum(item, _value_of(entity, old, item), step) for item, step in steps}
+        return _changed(entity, values | sums)(old)
+    return change
+
+
+def _sum(item: Attribute, value: Any, step: Any) -> Any:
+    if value is None:
+        return step if item.path else None
+    if isinstance(value, bool) or not isinstance(value, int | float | Decimal):
+        raise GraphQLError(f"inc: {item.name} is no number in one of the documents", extensions={"code": OTHER_TYPE})
+    types = [BIGINT if isinstance(one, int) else type_of(one) for one in (value, step)]
+    plus = resolve("+", types)
+    total = plus.overload.python(*[caster(own, wanted)(one) for own, wanted, one
+                                   in zip(types, plus.arguments, (value, step), strict=True)])
+    return total if item.path else caster(plus.result, item.type)(total)
+
+
+def _as_lists(actions: Mapping[str, Any]) -> dict[str, Any]:
+    """The action on the single row that refers to another, in the form of actions on several rows."""
+    [(verb, what)] = actions.items()
+    match verb:
+        case "delete":
+            return {"delete": {}} if what else {}
+        case "update":
+            return {"update": [{"where": {}, "set": what}]}
+    return {verb: [what]}
+
+
+def _link(entity: Entity, row: Row, relation: Relation) -> Values:
+    """The values of a relation's attributes in rows that refer to `row`."""
+    return {(other.column, other.path): _value_of(entity, row, own)
+            for own, other in zip(relation.attributes, relation.target_attributes, strict=True)}
+
+
+def _without(values: Values, places: Sequence[tuple[int, tuple[str, ...]]]) -> Values:
+    """An upsert does not assign the key by which it has found the row: the role need not be allowed to."""
+    return {place: value for place, value in values.items() if place not in places}
+
+
+def _refer(relation: Relation, values: Values, target: Entity, row: Row | None) -> None:
+    """Sets the values of a new row that refer to `row`."""
+    for own, other in zip(relation.attributes, relation.target_attributes, strict=True):
+        if (own.column, own.path) in values:
+            raise GraphQLError(f"{relation.name} and {own.name} are both given: leave one of them out")
+        values[own.column, own.path] = None if row is None else _value_of(target, row, other)
+
+
+def _value_of(entity: Entity, row: Row, attribute: Attribute) -> Any:
+    value = row[next(index for index, column in enumerate(entity.table.columns) if column.id == attribute.column)]
+    for name in attribute.path:
+        value = value.get(name) if isinstance(value, dict) else None
+    return value
+
+
+def _values(entity: Entity, inputs: Mapping[str, Any]) -> Values:
+    """The attributes' values in a request, as columns and documents store them."""
+    values: Values = {}
+    grants = entity.grants
+    for name, item in (entity.attributes if grants is None else {**grants.inserted, **grants.updated}).items():
+        if name in inputs:
+            value, scalar = inputs[name], scalar_of(item.type).type
+            if value is not None and not entity.is_collection:
+                value = caster(scalar if item.type.element is None else array(scalar), item.type)(value)
+            values[item.column, item.path] = value
+    return values
+
+
+def _changed(entity: Entity, values: Values) -> Callable[[Row | None], list[Any]]:
+    """A function from a row, or None for a new one, to the row with new values."""
+    columns = entity.table.columns
+
+    def change(old: Row | None) -> list[Any]:
+        row = [DEFAULT] * len(columns) if old is None else list(old)
+        for index, column in enumerate(columns):
+            if (column.id, ()) in values:
+                row[index] = values[column.id, ()]
+        if entity.is_collection:                             # the last column has the document's fields
+            document = row[-1] if isinstance(row[-1], dict) else {}
+            if row[0] is DEFAULT:
+                row[0] = document.get(FLEXIBLE_KEY, DEFAULT)
+            for (_, path), value in values.items():
+                if path:
+                    document = _with(document, path, value)
+            row[-1] = document
+        return row
+    return change
+
+
+def _with(document: Any, path: tuple[str, ...], value: Any) -> dict[str, Any]:
+    """A copy of a document with another value at a path."""
+    members = document if isinstance(document, dict) else {}
+    return {**members, path[0]: value if len(path) == 1 else _with(members.get(path[0]), path[1:], value)}

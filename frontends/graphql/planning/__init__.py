@@ -1,0 +1,1 @@
+"""Parts of the plan of a root field: conditions, groups, calls and parameters."""

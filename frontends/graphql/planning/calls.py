@@ -1,0 +1,132 @@
+"""Calls of SQL functions in a plan: as a value, and as a source of rows."""
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from graphql import GraphQLError
+
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.query import plan
+from phantomdb.core.values import BIGINT, BOOL, Type, array, composed, row
+from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource, join_condition
+from phantomdb.frontends.graphql.planning.conditions import value_of
+from phantomdb.frontends.graphql.schema.model import Entity, Relation
+from phantomdb.frontends.graphql.schema.routines import Routine
+from phantomdb.frontends.graphql.schema.scalars import input_type
+
+Origin = Relation | Routine | None       # of the rows of a field: a relation, a function, or the whole table
+
+
+def rows_of(outer: RowSource, entity: Entity, origin: Origin, arguments: Arguments
+            ) -> tuple[RowSource, plan.Expression | None]:
+    """The source of a field's rows, and the condition that links them to the outer row."""
+    if isinstance(origin, Routine):
+        return ResultSource(outer.compiler, entity, rows_call(outer, origin, arguments),
+                            is_ordered=bool(arguments.get("orderBy")), is_correlated=origin.owner is not None), None
+    source = RowSource(outer.compiler, entity)
+    return source, None if origin is None else join_condition(outer, source, origin)
+
+
+def value_call(outer: RowSource, routine: Routine, arguments: Arguments) -> plan.Call:
+    return plan.Call(routine.result, "call routine", _arguments(outer, routine, arguments, routine.result))
+
+
+def rows_call(outer: RowSource, routine: Routine, arguments: Arguments) -> plan.TableFunction:
+    """It has a column for each of the result's, or a single one."""
+    result = routine.result
+    fields = [("value", result)] if result.composite is None else zip(result.composite.names, result.composite.types,
+                                                                      strict=True)
+    columns = tuple([outer.builder.column(type_, name) for name, type_ in fields])
+    whole = row(tuple([column.type for column in columns]))
+    return plan.TableFunction("routine rows", _arguments(outer, routine, arguments, whole), columns)
+
+
+def _arguments(outer: RowSource, routine: Routine, arguments: Arguments, result: Type) -> tuple[plan.Expression, ...]:
+    from phantomdb.frontends.sql.routines.calls import leading
+    compiler, builder = outer.compiler, outer.builder
+    if compiler.as_of is not None and routine.function.volatility != "immutable":
+        raise GraphQLError(f"{routine.name} cannot be selected with asOf: its function would read today's rows")
+    compiler.calls_routines = True
+    values = [] if routine.owner is None else [_whole_row(outer)]
+    for name, parameter in routine.arguments.items():
+        if name not in arguments and parameter.default is not None:
+            values.append(parameter.default.bound)
+        elif (value := arguments.get(name)) is None:
+            values.append(plan.Literal(parameter.type, None))
+        else:
+            values.append(builder.cast(value_of(builder, value, input_type(parameter.type)), parameter.type))
+    return (*leading(routine.function, result), *values)
+
+
+def _whole_row(source: RowSource) -> plan.Expression:
+    """The row as a value of its composite type. Columns that the role may not read are NULL in it."""
+    entity = source.entity
+    composite = source.compiler.schema.catalog.composite(entity.relation.id)
+    assert composite is not None
+    known = {item.column: item for item in entity.attributes.values()}
+    return source.builder.row(composed(composite), [
+        source.value(known[number]) if number in known else plan.Literal(type_, None)
+        for number, type_ in zip(_numbers(entity), composite.types, strict=True)])
+
+
+def _numbers(entity: Entity) -> Sequence[int]:
+    """Attribute.column of each column of a row."""
+    relation = entity.relation
+    return [column.id for column in relation.columns] if isinstance(relation, Table) else range(
+        len(relation.column_names))
+
+
+class ResultSource(RowSource):
+    """The rows that a function returns, in its order. `rows` has a column for each of the entity's. `is_ordered`: the
+    request has an order of its own."""
+
+    def __init__(self, compiler: Compiler, entity: Entity, rows: plan.TableFunction, *, is_ordered: bool = False,
+                 is_correlated: bool = True) -> None:
+        super().__init__(compiler, entity)
+        self._rows, self._is_ordered, self._is_correlated = rows, is_ordered, is_correlated
+        self._outputs = dict(zip(_numbers(entity), rows.columns, strict=True))
+        self._position: plan.Column | None = None
+
+    def column(self, number: int) -> plan.Column:
+        return self._outputs[number]
+
+    def row_key(self) -> list[plan.Expression]:
+        key = self.entity.primary_key
+        if self._is_ordered and key is not None:
+            return [self.value(item) for item in key.attributes]
+        self._position = self._position or self.builder.column(BIGINT, "position")
+        return [self._position]
+
+    def is_present(self) -> plan.Expression:
+        """A function that returns one row gives a row of NULLs for none."""
+        return plan.Call(BOOL, "or", (plan.FALSE, *(plan.Call(BOOL, "is not null", (column,))
+                                                    for column in self._outputs.values())))
+
+    def node(self) -> plan.Node:
+        rows = self._rows
+        if self._position is None:
+            return rows
+        if self._is_correlated:
+            return plan.TableFunction(rows.name, rows.arguments, rows.columns, self._position)
+        # A call with ordinality is never inlined, and a subscription would then depend on whole tables.
+        number = self.builder.aggregate("row_number", [])
+        return plan.Window(rows, (plan.Item(self._position, plan.WindowCall(number.type, number)),))
+
+
+class ReturnedSource(ResultSource):
+    """The rows that a function has returned to an earlier query, which are now an array among the parameters."""
+
+    def __init__(self, compiler: Compiler, entity: Entity, type_: Type) -> None:
+        assert type_.composite is not None
+        builder = compiler.builder
+        self._value = builder.column(type_, "row")
+        self._unnest = plan.TableFunction("unnest", (plan.Parameter(array(type_), compiler.parameter_count),),
+                                          (self._value,), builder.column(BIGINT, "position"))
+        columns = tuple(map(builder.column, type_.composite.types, type_.composite.names))
+        super().__init__(compiler, entity, plan.TableFunction("", (), columns))
+        self._position = self._unnest.ordinality
+
+    def node(self) -> plan.Node:
+        assert self._position is not None
+        return plan.Project(self._unnest, (plan.Item(self._position, self._position),
+                                           *map(plan.Item, self._rows.columns, self.builder.parts(self._value).fields)))

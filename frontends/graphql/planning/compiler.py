@@ -1,0 +1,390 @@
+"""Compiles a root field and everything selected below it into one plan, and the shape in which its rows are written.
+
+    flights(where: {month: {eq: 1}}, limit: 100) { number  airline { name }  legs { miles } }
+
+    Project  number, name, legs = ROWS(Scan legs WHERE legs.flight = flights.id)         a list: rows inside of a row
+      Join LEFT  airline.code = flights.carrier                                          one row: more columns
+        Limit 100
+          Filter  month = 1
+            Scan flights
+
+So one query fetches everything, and no row needs a query of its own: the row executor looks up the related rows of each
+row by key, the vector executor joins whole tables.
+
+    Compiler      one operation: fragments, variables, numbers of columns
+      Selection   the rows of one table, and the columns that joins and expressions add to them
+        RowSource   a table in it: the columns that some field needs
+
+Each field of the schema has a SchemaField that compiles it: see the folder fields/.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import count
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
+
+from graphql import (
+    FieldNode,
+    FragmentDefinitionNode,
+    FragmentSpreadNode,
+    GraphQLError,
+    GraphQLField,
+    GraphQLIncludeDirective,
+    GraphQLObjectType,
+    GraphQLSkipDirective,
+    InlineFragmentNode,
+    SelectionSetNode,
+)
+
+from phantomdb.core._ext.dataclass import dataclass, field, replace
+from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ListShape, ObjectShape
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table, View
+from phantomdb.core.query import plan
+from phantomdb.core.query.builder import Builder
+from phantomdb.core.query.planning.rewrite import renumbered, transform
+from phantomdb.core.tables.fields import column_type
+from phantomdb.core.values import ANY, BYTES, TIMESTAMPTZ, Kind, array, row
+from phantomdb.frontends.graphql.library import VariableValues, get_argument_values, get_directive_values
+from phantomdb.frontends.graphql.limits import Meter
+from phantomdb.frontends.graphql.planning.conditions import value_of
+from phantomdb.frontends.graphql.schema.base import SchemaBase
+from phantomdb.frontends.graphql.schema.model import DOCUMENT, Attribute, Entity, Relation
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
+
+SCHEMA_FIELD = "phantomdb"               # in the extensions of each field of the schema
+WHOLE_ROW = -1                           # in place of the index of a column: the row itself
+
+Fields = dict[str, list[FieldNode]]      # by response key
+Arguments = Mapping[str, Any]
+
+
+@dataclass(slots=True)
+class Run:
+    """One run of an operation. `variables`: with their values, where `parameters` has those of Slots."""
+
+    session: Session
+    rows: RowTransaction
+    parameters: list[Any]
+    variables: VariableValues
+
+
+@dataclass(frozen=True, slots=True)
+class CompiledField:
+    """A compiled root field. `value` turns the rows of `query` into the value that `shape` writes. `tables`: ids of all
+    tables that it reads."""
+
+    name: str                            # response key
+    nodes: Sequence[FieldNode]
+    query: plan.Query
+    shape: JsonShape
+    is_nullable: bool
+    value: Callable[[list[Any]], Any]
+    tables: frozenset[int]
+
+    def run(self, run: Run) -> Any:
+        result = run.session.executor.execute(self.query, run.rows, run.parameters, "")
+        return self.value(result.fetchall())
+
+
+class Member(NamedTuple):
+    """A selected field: a member of an ObjectShape, without its name."""
+
+    position: int
+    presence: int
+    shape: JsonShape
+    is_nullable: bool
+
+
+class SchemaField:
+    """Compiles one field of the schema."""
+
+    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+               ) -> Member:
+        """Adds the columns that the field needs to the selection, for a row of `source`."""
+        raise NotImplementedError
+
+    def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> Any:
+        """Compiles a root field into a CompiledField or an object with the same methods. Here: a member of the single
+        row that a query without tables has."""
+        source = RowSource(compiler, None)
+        selection = Selection(source)
+        member = self.member(selection, source, nodes, arguments)
+        node = selection.node(None, (), None, None)
+        index = member.position
+        return CompiledField(name, nodes, selection.query(node), member.shape, member.is_nullable,
+                             lambda rows: rows[0] if index == WHOLE_ROW else rows[0][index],
+                             frozenset(compiler.tables))
+
+
+# -------------------------------------------------------------------- a table and its rows
+
+class RowSource:
+    """A table, view or collection in a plan that is being built. `entity` None: the single empty row of a query without
+    tables. `keys`: only the rows with these ROW_KEYs."""
+
+    def __init__(self, compiler: Compiler, entity: Entity | None, keys: plan.Expression | None = None) -> None:
+        self.compiler, self.builder, self._entity, self._keys = compiler, compiler.builder, entity, keys
+        self._columns: dict[int, plan.ScanColumn] = {}
+
+    @property
+    def entity(self) -> Entity:
+        assert self._entity is not None
+        return self._entity
+
+    def column(self, number: int) -> plan.Column:
+        """The column of the plan for a stored column, given its id or ROW_KEY; of a view, given its position."""
+        scan_column = self._columns.get(number)
+        if scan_column is None:
+            relation = self.entity.relation
+            if number == plan.ROW_KEY:
+                new = self.builder.column(BYTES, "row key")
+            elif isinstance(relation, Table):
+                stored = relation.column_by_id(number)
+                new = self.builder.column(stored.type, stored.name)
+            else:
+                new = self.builder.column(relation.column_types[number], relation.column_names[number])
+            scan_column = self._columns[number] = plan.ScanColumn(new, number)
+        return scan_column.column
+
+    def value(self, attribute: Attribute) -> plan.Expression:
+        """An attribute's value: a column, or a field of a document."""
+        column, path = self.column(attribute.column), attribute.path
+        if attribute.name == DOCUMENT and self.entity.is_collection:
+            return self.builder.call("whole document", [self.column(self.entity.row_key[0]), column])
+        if not self.entity.is_collection and not path:
+            return column
+        type_ = column_type(attribute.type)
+        if type_.kind is Kind.JSON or not self.compiler.reads_types or path in self.compiler.schema.untyped:
+            type_ = ANY
+        return plan.Field(self.builder.field_type(path, type_), column, path) if path or type_ != ANY else column
+
+    def row_key(self) -> list[plan.Expression]:
+        """The expressions that identify a row, which also order the rows."""
+        if self.entity.is_collection and self.entity.row_key:
+            return [self.value(self.entity.attributes[FLEXIBLE_KEY])]
+        return [self.column(number) for number in self.entity.row_key]
+
+    def node(self) -> plan.Node:
+        """The scan. Call it last: it reads the columns that were asked for until now."""
+        if self._entity is None:
+            return plan.Values((), ((),))
+        relation, columns = self._entity.relation, tuple(self._columns.values())
+        self.compiler.tables.add(relation.id)
+        if isinstance(relation, Table):
+            if self._keys is not None:
+                return plan.RowsByKey(relation.id, columns, self._keys)
+            return plan.Scan(relation.id, columns, self.compiler.as_of)
+        assert isinstance(relation, View)
+        self.compiler.tables.update(relation.depends_on)
+        if self.compiler.schema.rights.is_limited:           # the core decides with whose rights the view reads
+            if self.compiler.as_of is not None:
+                raise GraphQLError(f"{self.entity.name} is a view, which only an admin can read with asOf")
+            return plan.ViewScan(relation.id, tuple(plan.ScanColumn(item.column, item.stored + 1) for item in columns))
+        query = renumbered(relation.query, self.builder.column, lambda: next(self.compiler.common_tables))
+        node, as_of = query.plan, self.compiler.as_of
+        if as_of is not None:
+            node = transform(node, lambda part: replace(part, as_of=as_of)
+                             if isinstance(part, plan.Scan) and part.as_of is None else part)
+        return plan.Project(node, tuple(plan.Item(item.column, query.columns[item.stored]) for item in columns))
+
+
+S = TypeVar("S", bound=RowSource)
+
+
+def join_condition(left: RowSource, right: RowSource, relation: Relation) -> plan.Expression:
+    """The condition of a relation between two tables."""
+    condition = left.builder.both(*(left.builder.compare("=", right.value(other), left.value(own)) for own, other
+                                    in zip(relation.attributes, relation.target_attributes, strict=True)))
+    assert condition is not None
+    return condition
+
+
+@dataclass(slots=True)
+class Selection:
+    """Rows of `source`: the joins, the computed columns and the output columns."""
+
+    source: RowSource
+    joins: list[tuple[RowSource, plan.Expression]] = field(default_factory=list)
+    items: list[plan.Item] = field(default_factory=list)
+    outputs: dict[int, plan.Column] = field(default_factory=dict)            # by the column's number, in order
+    _joined: dict[tuple[int, str], RowSource] = field(default_factory=dict)  # by id() of the left source, and relation
+
+    @property
+    def compiler(self) -> Compiler:
+        return self.source.compiler
+
+    def output_index(self, value: plan.Expression) -> int:
+        """The index of the value in the output rows; adds it to them if need be."""
+        if not isinstance(value, plan.Column):
+            value = self.computed(value)
+        self.outputs.setdefault(value.id, value)
+        return list(self.outputs).index(value.id)
+
+    def computed(self, value: plan.Expression, name: str = "") -> plan.Column:
+        """A column with the value of an expression, computed once."""
+        known = next((item.column for item in self.items if item.expression == value), None)
+        if known is None:
+            known = self.source.builder.column(value.type, name)
+            self.items.append(plan.Item(known, value))
+        return known
+
+    def join(self, left: RowSource, relation: Relation) -> RowSource:
+        """Joins the single row of a relation."""
+        return self.join_as(RowSource, left, relation)
+
+    def join_as(self, kind: type[S], left: RowSource, relation: Relation) -> S:
+        """Joins a source of another class, which has at most one row for each row of `left`."""
+        known = (id(left), relation.name)
+        if known not in self._joined:
+            right = self._joined[known] = kind(self.compiler, self.compiler.schema.entities[relation.target])
+            self.joins.append((right, join_condition(left, right, relation)))
+        return cast("S", self._joined[known])
+
+    def with_joins(self, node: plan.Node) -> plan.Node:
+        for source, test in self.joins:
+            node = plan.Join(plan.JoinKind.LEFT, node, source.node(), test)
+        return node
+
+    def node(self, test: plan.Expression | None, order: Sequence[plan.SortKey], limit: plan.Expression | None,
+             offset: plan.Expression | None, before: Selection | None = None) -> plan.Node:
+        """The plan. `before`: the joins that `order` needs; they happen below the limit."""
+        if not self.outputs:
+            self.output_index(plan.TRUE)
+        node = self.source.node()
+        if before is not None:
+            node = before.with_joins(node)
+        node = node if test is None else plan.Filter(node, test)         # the optimizer moves it to its table
+        node = plan.Sort(node, self.source.builder.ordered(order)) if order else node
+        if limit is not None or offset is not None:
+            node = plan.Limit(node, limit, offset)
+        node = self.with_joins(node)
+        if self.items:
+            keys = [key.expression if isinstance(key.expression, plan.Column) else self.computed(key.expression)
+                    for key in order]
+            order = [plan.SortKey(column, key.is_descending, key.nulls_first)
+                     for column, key in zip(keys, order, strict=True)]
+            computed_ids = {item.column.id for item in self.items}
+            kept = dict(self.outputs) | {column.id: column for column in keys}
+            node = plan.Project(node, (*(plan.Item(column, column) for column in kept.values()
+                                         if column.id not in computed_ids), *self.items))
+        if order and (self.joins or self.items):             # a join need not keep it; if it does, this costs nothing
+            node = plan.Sort(node, self.source.builder.ordered(order))
+        return node
+
+    def query(self, node: plan.Node) -> plan.Query:
+        return plan.Query(self.compiler.inlined(node), tuple(column.name for column in self.outputs.values()),
+                          tuple(self.outputs.values()))
+
+    def rows(self, node: plan.Node) -> plan.Subquery:
+        """All rows as one value of the outer row."""
+        columns = tuple(self.outputs.values())
+        type_ = array(row(tuple(column.type for column in columns)))
+        return plan.Subquery(type_, plan.SubqueryKind.ROWS, node, columns)
+
+
+def _is_a(type_: GraphQLObjectType, name: str) -> bool:
+    """Whether the type has this name or implements the interface with this name."""
+    return type_.name == name or any(interface.name == name for interface in type_.interfaces)
+
+
+# -------------------------------------------------------------------- an operation
+
+class Compiler:
+    """Compiles one operation. `variables`: values as get_argument_values() takes them, or a Slot for each value that is
+    a parameter of the plan."""
+
+    def __init__(self, schema: SchemaBase, fragments: Mapping[str, FragmentDefinitionNode], variables: VariableValues,
+                 meter: Meter, parameter_count: int = 0) -> None:
+        self.schema, self.fragments, self.variables, self.meter = schema, fragments, variables, meter
+        self.parameter_count = parameter_count               # Slots in use
+        self.builder = Builder()
+        self.common_tables = count(1 << 20)                  # above the numbers of those in inlined functions
+        self.calls_routines = False
+        self.tables: set[int] = set()                        # that the current root field reads
+        self.as_of: plan.Expression | None = None            # ... as of this moment
+        self.reads_types = False                             # whether fields are read with their known types
+
+    def collect_fields(self, type_: GraphQLObjectType, sets: Iterable[SelectionSetNode]) -> Fields:
+        """The fields of selection sets by response key, with fragments resolved: CollectFields() of the
+        specification."""
+        fields: Fields = {}
+        seen: set[str] = set()
+        waiting = [selection for selection_set in sets for selection in selection_set.selections][::-1]
+        while waiting:
+            node = waiting.pop()
+            if not self._is_included(node):
+                continue
+            if isinstance(node, FieldNode):
+                fields.setdefault(node.alias.value if node.alias else node.name.value, []).append(node)
+            elif isinstance(node, InlineFragmentNode):
+                if node.type_condition is None or _is_a(type_, node.type_condition.name.value):
+                    waiting += node.selection_set.selections[::-1]
+            elif isinstance(node, FragmentSpreadNode) and node.name.value not in seen:
+                seen.add(node.name.value)
+                fragment = self.fragments[node.name.value]
+                if _is_a(type_, fragment.type_condition.name.value):
+                    waiting += fragment.selection_set.selections[::-1]
+        return fields
+
+    def _is_included(self, node: Any) -> bool:
+        if not node.directives:
+            return True
+        skip = get_directive_values(GraphQLSkipDirective, node, self.variables)
+        include = get_directive_values(GraphQLIncludeDirective, node, self.variables)
+        return not (skip and skip["if"]) and not (include and not include["if"])
+
+    def collect_subfields(self, type_: GraphQLObjectType, nodes: Sequence[FieldNode]) -> Fields:
+        """The fields selected below a field with these nodes."""
+        return self.collect_fields(type_, [node.selection_set for node in nodes if node.selection_set is not None])
+
+    def arguments(self, definition: GraphQLField, node: FieldNode) -> Arguments:
+        return get_argument_values(definition, node, self.variables)
+
+    def root(self, name: str, nodes: Sequence[FieldNode], definition: GraphQLField) -> Any:
+        """Compiles a root field into a CompiledField or an object with the same methods."""
+        self.tables.clear()
+        arguments = self.arguments(definition, nodes[0])
+        moment = arguments.get("asOf")
+        self.as_of = None if moment is None else value_of(self.builder, moment, TIMESTAMPTZ)
+        schema_field: SchemaField = definition.extensions[SCHEMA_FIELD]
+        with self.meter.field(arguments):
+            return schema_field.root(self, name, nodes, arguments)
+
+    def object(self, selection: Selection, source: RowSource, type_: GraphQLObjectType, nodes: Sequence[FieldNode]
+               ) -> ObjectShape:
+        """The fields selected of one row of `source`."""
+        members: list[tuple[str, int, int, JsonShape, bool]] = []
+        for name, fields in self.collect_subfields(type_, nodes).items():
+            if fields[0].name.value == "__typename":
+                members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{type_.name}"'), False))
+                continue
+            definition = type_.fields[fields[0].name.value]
+            arguments = self.arguments(definition, fields[0]) if definition.args else {}
+            schema_field: SchemaField = definition.extensions[SCHEMA_FIELD]
+            with self.meter.field(arguments):
+                members.append((name, *schema_field.member(selection, source, fields, arguments)))
+        return ObjectShape(members)
+
+    def inlined(self, node: plan.Node) -> plan.Node:
+        """The plan with the bodies of SQL functions in place of their calls, where SQL would do that. Those that read
+        collections stay calls, because their plans depend on the documents' fields."""
+        if not self.calls_routines:
+            return node
+        from phantomdb.frontends.sql.names import Names
+        from phantomdb.frontends.sql.queries import QueryBinder
+        from phantomdb.frontends.sql.routines.inlining import inlined
+        catalog, audience = self.schema.catalog, self.schema.audience
+        names, self.builder.is_kept = Names(catalog, audience.database, audience.search_path), True
+        if self.schema.rights.is_limited:
+            names.rights, names.keeps_views = self.schema.rights, True
+        result = inlined(QueryBinder(self.builder, names), node)
+        return node if any(getattr(catalog.get(number), "is_flexible", False) for number in names.used) else result
+
+    def list_shape(self, element: JsonShape, *, has_nulls: bool = False) -> JsonShape:
+        """The shape of a list of rows, which raises an error for more rows than the limits allow."""
+        shape = ListShape(element, has_nulls)
+        check = self.meter.check_page
+        return shape if check is None else ConvertedShape(check, shape, False)

@@ -1,0 +1,244 @@
+"""`where`: conditions on a value, by their names in GraphQL, as expressions of a plan.
+
+    {total: {gte: 10, lt: 20}}      total >= 10 AND total < 20
+    {note: {ilike: "%late%"}}       note ILIKE '%late%'
+    {note: {eq: null}}              note IS NULL
+
+A value in the text is a literal of the plan; the value of a variable is a Slot, a parameter. So a request with other
+values reuses the plan.
+"""
+from __future__ import annotations
+
+import datetime
+import math
+from collections.abc import Callable
+from functools import cache
+from typing import Any, Literal
+
+from graphql import GraphQLError
+
+from phantomdb.core._ext.dataclass import dataclass, replace
+from phantomdb.core.query import plan
+from phantomdb.core.query.builder import Builder
+from phantomdb.core.values import ANY, BOOL, JSON, TEXT, Kind, Type, array
+from phantomdb.frontends.graphql.schema.model import Attribute
+from phantomdb.frontends.graphql.schema.scalars import scalar_of
+
+MANY_ITEMS = 50                          # from this length on a list is one value of the plan, as a variable's list is
+
+Takes = Literal["value", "list", "one", "boolean", "text", "json", "texts"]
+Expression = plan.Expression
+
+
+@dataclass(frozen=True, slots=True)
+class Slot:
+    """Parameter `index` of the plan: the value of a variable, never null."""
+
+    index: int
+
+
+@dataclass(frozen=True, slots=True)
+class Operator:
+    """`build`: (builder, tested value, operand) -> condition."""
+
+    takes: Takes
+    description: str
+    build: Callable[[Builder, Expression, Expression], Expression]
+
+
+def value_of(builder: Builder, value: Any, type_: Type) -> Expression:
+    """A value from a request, read as a scalar for `type_`."""
+    if isinstance(value, Slot):
+        return plan.Parameter(type_, value.index, is_untyped=type_.kind is Kind.TEXT)
+    if isinstance(value, list) and type_.element is not None:
+        items = [value_of(builder, item, type_.element) for item in value]
+        return builder.cast(builder.array(items), type_) if any(isinstance(item, Slot) for item in value) else \
+            plan.Literal(type_, value)
+    return builder.literal(value) if isinstance(value, str) and type_.kind is Kind.TEXT else plan.Literal(type_, value)
+
+
+def _compare(symbol: str) -> Callable[[Builder, Expression, Expression], Expression]:
+    return lambda builder, value, other: builder.compare(symbol, value, other)
+
+
+def _call(name: str) -> Callable[[Builder, Expression, Expression], Expression]:
+    return lambda builder, value, other: builder.call(name, [value, other])
+
+
+def _in(builder: Builder, value: Expression, items: Expression) -> Expression:
+    if isinstance(items, plan.Literal) and isinstance(items.value, list) and len(items.value) < MANY_ITEMS:
+        element = items.type.element
+        assert element is not None
+        one, *others = builder.unify([value, *(value_of(builder, item, element) for item in items.value)], "in")
+        return plan.Call(BOOL, "in", (one, *others))
+    return builder.call("= any", [value, items])
+
+
+def _ends_with(builder: Builder, value: Expression, part: Expression) -> Expression:
+    part = builder.settle(part)
+    return builder.compare("=", builder.call("right", [value, builder.call("length", [part])]), part)
+
+
+def _json_call(name: str) -> Callable[[Builder, Expression, Expression], Expression]:
+    return lambda builder, value, other: builder.call(name, [builder.cast(value, JSON), other])
+
+
+_EQUALITY = {
+    "eq": Operator("value", "Equal; null asks for null.", _compare("=")),
+    "ne": Operator("value", "Not equal, and not null; null asks for what is not null.", _compare("<>")),
+    "isNull": Operator("boolean", "Whether there is no value.",
+                       lambda builder, value, other: builder.call("=", [plan.Call(BOOL, "is null", (value,)), other])),
+}
+_LISTS = {
+    "in": Operator("list", "Equal to one of these.", _in),
+    "notIn": Operator("list", "Equal to none of these, and not null.",
+                      lambda builder, value, items: builder.negate(_in(builder, value, items))),
+}
+_ORDER = {
+    "lt": Operator("value", "Less.", _compare("<")),
+    "lte": Operator("value", "Less or equal.", _compare("<=")),
+    "gt": Operator("value", "Greater.", _compare(">")),
+    "gte": Operator("value", "Greater or equal.", _compare(">=")),
+}
+_ARRAY = {
+    "has": Operator("one", "Contains this element.", lambda builder, value, one: builder.call("= any", [one, value])),
+    "hasAll": Operator("value", "Contains all of these elements.", _call("@>")),
+    "hasAny": Operator("value", "Contains one of these elements.", _call("&&")),
+}
+_DOCUMENT_ARRAY = {                      # for a field of documents, which may have any type
+    "has": replace(_ARRAY["has"], build=lambda builder, value, one: builder.call(
+        "has all elements", [value, builder.array([one])])),
+    "hasAll": replace(_ARRAY["hasAll"], build=_call("has all elements")),
+    "hasAny": replace(_ARRAY["hasAny"], build=_call("has any element")),
+}
+_JSON = {
+    "contains": Operator("json", "Contains this value, as jsonb's @>.", _json_call("@>")),
+    "containedIn": Operator("json", "Is contained in this value.", _json_call("<@")),
+    "hasKey": Operator("text", "An object with this key, or an array with this text.", _json_call("?")),
+    "hasAnyKey": Operator("texts", "... with one of these.", _json_call("?|")),
+    "hasAllKeys": Operator("texts", "... with all of these.", _json_call("?&")),
+}
+_TEXT = {
+    "like": Operator("text", "As SQL's LIKE: % is any text, _ any letter.", _call("like")),
+    "ilike": Operator("text", "As like, without regard to case.", _call("ilike")),
+    "regex": Operator("text", "Matches the regular expression somewhere.", _call("~")),
+    "iregex": Operator("text", "As regex, without regard to case.", _call("~*")),
+    "startsWith": Operator("text", "Begins with the text.", _call("starts_with")),
+    "endsWith": Operator("text", "Ends with the text.", _ends_with),
+    "contains": Operator("text", "Contains the text.", lambda builder, value, part: builder.compare(
+        ">", builder.call("strpos", [value, part]), builder.literal(0))),
+}
+
+
+def _of_one_type(operator: Operator) -> Operator:
+    """A comparison of JSON values of one type: 5 is not less than "a", although it sorts before "a"."""
+    def build(builder: Builder, value: Expression, other: Expression) -> Expression:
+        one, two = (builder.call("jsonb_typeof", [item]) for item in (value, other))
+        return plan.Call(BOOL, "and", (operator.build(builder, value, other), builder.compare("=", one, two)))
+    return replace(operator, build=build)
+
+
+# For values in documents: the least value of the type's class, and the least value behind the class, in sort order.
+_CLASSES: dict[Kind, tuple[Any, Any]] = {
+    **dict.fromkeys((Kind.INT, Kind.FLOAT, Kind.DECIMAL), (-math.inf, "")), Kind.TEXT: ("", {}),
+    Kind.TIMESTAMPTZ: (datetime.datetime.min, datetime.time.min)}
+
+
+def of_class(builder: Builder, value: Expression, type_: Type) -> Expression:
+    """A value of a document, cast to the type; NULL where the document has a value of another class."""
+    low, beyond = _CLASSES[type_.kind]
+    test = plan.Call(BOOL, "and", tuple(builder.compare(symbol, value, plan.Literal(ANY, bound))
+                                        for symbol, bound in ((">=", low), ("<", beyond))))
+    return plan.Case(type_, ((test, builder.cast(value, type_)),), plan.Literal(type_, None))
+
+
+def has_class(type_: Type) -> bool:
+    return type_.kind in _CLASSES
+
+
+def _of_its_class(name: str, kind: Kind) -> Operator:
+    """An operator of _ORDER for a field of documents: "forty" is neither less nor greater than the number 45."""
+    operator, (low, beyond) = _ORDER[name], _CLASSES[kind]
+    symbol, bound = ("<", beyond) if name[0] == "g" else (">=", low)
+
+    def build(builder: Builder, value: Expression, other: Expression) -> Expression:
+        return plan.Call(BOOL, "and", (operator.build(builder, value, other),
+                                       builder.compare(symbol, value, plan.Literal(ANY, bound))))
+    return replace(operator, build=build)
+
+
+AT = "at"                                # for a JSON value: conditions on the value at a path in it
+PATH_OPERATORS = {
+    **_EQUALITY, **_LISTS, **{name: _of_one_type(operator) for name, operator in _ORDER.items()},
+    **{name: operator for name, operator in _TEXT.items() if name != "contains"}}
+
+
+@cache
+def operators_of(type_: Type, is_array: bool = False) -> dict[str, Operator]:
+    """The operators for a value of the type, by name."""
+    if is_array:
+        return {**_EQUALITY, **_ARRAY}
+    if type_.kind is Kind.JSON:
+        return {**_EQUALITY, **_JSON}
+    if type_.kind is Kind.BOOL:
+        return _EQUALITY
+    return {**_EQUALITY, **_LISTS, **_ORDER, **(_TEXT if type_.kind is Kind.TEXT else {})}
+
+
+def condition(builder: Builder, value: Expression, attribute: Attribute, tests: dict[str, Any]) -> Expression | None:
+    """All `tests` (operator -> operand) of an attribute's value."""
+    scalar = scalar_of(attribute.type)
+    operators = operators_of(scalar.type, attribute.type.kind is Kind.ARRAY)
+    if value.type.kind is Kind.ANY and attribute.type.kind is Kind.ARRAY:
+        operators = {**operators, **_DOCUMENT_ARRAY}
+    elif value.type.kind is Kind.ANY and scalar.type.kind in _CLASSES:
+        operators = {**operators, **{name: _of_its_class(name, scalar.type.kind) for name in _ORDER}}
+    return builder.both(*(_test(builder, value, name, operators[name], operand, attribute)
+                          for name, operand in tests.items() if name != AT),
+                        *(_at_path(builder, value, item) for item in tests.get(AT) or ()))
+
+
+def combine_conditions(builder: Builder, name: str, operand: Any, test: Callable[[Any], Expression | None]
+                       ) -> Expression | None:
+    """The conditions of `and`, `or` or `not` as one; `test` compiles each."""
+    if name == "not":
+        return builder.negate(test(operand) or plan.TRUE)
+    if name == "and":
+        return builder.both(*map(test, operand))
+    terms = [test(item) or plan.TRUE for item in operand]
+    return plan.Call(BOOL, "or", tuple(terms)) if len(terms) > 1 else terms[0] if terms else plan.FALSE
+
+
+def at_path(builder: Builder, value: Expression, path: Any) -> Expression:
+    """The value at a path in a JSON value."""
+    if isinstance(path, Slot) or any(isinstance(step, Slot) for step in path):
+        return builder.call("#>", [builder.cast(value, JSON), value_of(builder, path, array(TEXT))])
+    if isinstance(value, plan.Field):
+        return plan.Field(JSON, value.document, (*value.path, *path))
+    return plan.Field(JSON, value, tuple(path))
+
+
+def _at_path(builder: Builder, value: Expression, tests: dict[str, Any]) -> Expression | None:
+    """All tests of the value at a path."""
+    inner = at_path(builder, value, tests["path"])
+    return builder.both(*(_test(builder, inner, name, PATH_OPERATORS[name], operand, _ANYTHING)
+                          for name, operand in tests.items() if name != "path"))
+
+
+_ANYTHING = Attribute("", JSON, True, 0)
+
+
+def _test(builder: Builder, value: Expression, name: str, operator: Operator, operand: Any, attribute: Attribute
+          ) -> Expression:
+    if operand is None:
+        if name in ("eq", "ne"):
+            return plan.Call(BOOL, "is null" if name == "eq" else "is not null", (value,))
+        raise GraphQLError(f"{name} takes no null; eq and ne do")
+    scalar = scalar_of(attribute.type).type
+    if operator.takes == "value" and attribute.type.kind is Kind.ARRAY:
+        scalar = array(scalar)
+    type_ = {"value": scalar, "one": scalar_of(attribute.type).type, "list": array(scalar), "boolean": BOOL,
+             "text": TEXT, "json": JSON, "texts": array(TEXT)}[operator.takes]
+    if operator.takes == "text" and (value.type.kind is Kind.ANY or attribute is _ANYTHING):
+        value = builder.cast(builder.cast(value, ANY), TEXT)             # whatever type the document has there
+    return operator.build(builder, value, value_of(builder, operand, type_))

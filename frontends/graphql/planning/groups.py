@@ -1,0 +1,152 @@
+"""The keys and aggregates of a plan's groups: for the fields of aggregates (aggregates.py), and for rows that are
+filtered or ordered by an aggregate over a relation (fields/basic.py)."""
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from decimal import Decimal
+from typing import Any
+
+from graphql import FieldNode, GraphQLObjectType
+
+from phantomdb.core._ext.wire import json_writer
+from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ObjectShape, ValueShape
+from phantomdb.core.query import plan
+from phantomdb.core.values import NUMERIC, Kind
+from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Compiler, RowSource, Selection
+from phantomdb.frontends.graphql.planning.conditions import combine_conditions, condition, of_class
+from phantomdb.frontends.graphql.schema.aggregate_functions import result_type
+from phantomdb.frontends.graphql.schema.model import CONNECTIVES, Attribute, Entity
+from phantomdb.frontends.graphql.schema.scalars import loose_shape_of, shape_of
+
+
+class Groups:
+    """The keys and aggregates that a request uses, each once."""
+
+    def __init__(self, source: RowSource) -> None:
+        self.source, self.builder, self.rows = source, source.builder, Selection(source)
+        self.keys: dict[str, plan.Item] = {}
+        self.aggregates: dict[tuple[str, str], plan.Item] = {}
+        self.aggregate("count", "")
+
+    def key(self, item: Attribute) -> plan.Column:
+        if item.name not in self.keys:
+            value = self.source.value(item)
+            self.keys[item.name] = plan.Item(self.builder.column(value.type, item.name), value)
+        return self.keys[item.name].column
+
+    def aggregate(self, function: str, name: str) -> plan.Expression:
+        item = self.source.entity.attributes[name] if name else None
+        value = None if item is None else self._argument(function, item)
+        # the labels of an enumeration have an order of their own
+        argument = value and self.builder.rank(value) if function in ("min", "max") else value
+        if (function, name) not in self.aggregates:
+            arguments = [] if argument is None else [argument]
+            call = self.builder.aggregate("count" if function == "countDistinct" else function, arguments,
+                                          is_distinct=function == "countDistinct")
+            self.aggregates[function, name] = plan.Item(
+                self.builder.column(call.type, f"{function} {name}".rstrip()), call)
+        column = self.aggregates[function, name].column
+        return column if value is None or argument is value else self.builder.labelled(column, value.type)
+
+    def _argument(self, function: str, item: Attribute) -> plan.Expression:
+        value = self.source.value(item)
+        if value.type.kind is not Kind.ANY or function == "countDistinct":
+            return value
+        # a field of whole numbers may hold others in some documents: they count with their own value
+        return of_class(self.builder, value, NUMERIC if item.type.kind is Kind.INT else item.type)
+
+    def object(self, type_: GraphQLObjectType, nodes: Sequence[FieldNode]) -> ObjectShape:
+        members: list[tuple[str, int, int, JsonShape, bool]] = []
+        compiler = self.source.compiler
+        self._output(self.aggregate("count", ""))
+        for name, fields in compiler.collect_subfields(type_, nodes).items():
+            with compiler.meter.field({}):
+                what = fields[0].name.value
+                if what == "__typename":
+                    members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{type_.name}"'), False))
+                elif what == "count":
+                    index = self._output(self.aggregate("count", ""))
+                    members.append((name, index, WHOLE_ROW, _COUNT, False))
+                else:
+                    members.append((name, WHOLE_ROW, WHOLE_ROW, self._values(what, type_, fields), False))
+        return ObjectShape(members)
+
+    def _values(self, function: str, type_: GraphQLObjectType, nodes: Sequence[FieldNode]) -> JsonShape:
+        """The object below key, sum, countDistinct, ..."""
+        inner: Any = type_.fields[function].type
+        members: list[tuple[str, int, int, JsonShape, bool]] = []
+        for name, fields in self.source.compiler.collect_subfields(inner.of_type, nodes).items():
+            attribute = fields[0].name.value
+            if attribute == "__typename":
+                members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{inner.of_type.name}"'), False))
+                continue
+            item = self.source.entity.attributes[attribute]
+            column = self.key(item) if function == "key" else self.aggregate(function, attribute)
+            shape = _COUNT if function == "countDistinct" else shape_of(column.type)
+            if item.path and function != "countDistinct":
+                shape = loose_shape_of(item.type if function == "key" else result_type(function, item) or item.type)
+                if function == "sum" and item.type.kind is Kind.INT:
+                    shape = ConvertedShape(_without_zeros, shape, True)
+            members.append((name, self._output(column), WHOLE_ROW, shape, True))
+        return ObjectShape(members)
+
+    def _output(self, value: plan.Expression) -> int:
+        return self.rows.output_index(value if isinstance(value, plan.Column) else self.rows.computed(value, "label"))
+
+    def having(self, conditions: Mapping[str, Any] | None) -> plan.Expression | None:
+        terms: list[plan.Expression | None] = []
+        for function, tests in (conditions or {}).items():
+            if tests is None:
+                continue
+            if function in CONNECTIVES:
+                terms.append(combine_conditions(self.builder, function, tests, self.having))
+                continue
+            for name, item in [("", tests)] if function == "count" else tests.items():
+                column = self.aggregate(function, name)
+                if item is not None:
+                    terms.append(condition(self.builder, column, Attribute(name, column.type, True, 0), item))
+        return self.builder.both(*terms)
+
+    def order(self, orders: Sequence[Any]) -> list[plan.SortKey]:
+        """The order of orderBy, then that of the keys."""
+        keys: dict[plan.Expression, plan.SortKey] = {}
+        for item in orders:
+            [(function, value)] = item.items()
+            name = ""
+            if isinstance(value, dict):
+                [(name, value)] = value.items()
+            column = self.key(self.source.entity.attributes[name]) if function == "key" else (
+                self.aggregate(function, name))
+            keys.setdefault(column, plan.SortKey(column, *value))
+        for key in self.keys.values():
+            keys.setdefault(key.column, plan.SortKey(key.column))
+        return list(keys.values())
+
+
+class GroupedSource(RowSource):
+    """Rows of a relation, grouped by the attributes of the relation: joined to a source, it adds their aggregates."""
+
+    def __init__(self, compiler: Compiler, entity: Entity) -> None:
+        super().__init__(compiler, entity)
+        self._groups = Groups(RowSource(compiler, entity))
+
+    def value(self, attribute: Attribute) -> plan.Expression:
+        return self._groups.key(attribute)
+
+    def aggregate(self, function: str, name: str) -> plan.Expression:
+        """An aggregate; a count is 0 where the relation has no rows."""
+        column = self._groups.aggregate(function, name)
+        return self.builder.call("coalesce", [column, self.builder.literal(0)]) if function in _COUNTS else column
+
+    def node(self) -> plan.Node:
+        groups = self._groups
+        return plan.Aggregate(groups.source.node(), tuple(groups.keys.values()), tuple(groups.aggregates.values()))
+
+
+_COUNT = ValueShape(json_writer.INTEGER)
+_COUNTS = ("count", "countDistinct")
+
+
+def _without_zeros(value: Decimal | None) -> Decimal | None:
+    """A sum of whole numbers without decimal places."""
+    return value if value is None or value != (whole := value.to_integral_value()) else whole

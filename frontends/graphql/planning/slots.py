@@ -1,0 +1,101 @@
+"""Turns the values of a request into parameters, so that a request with other values reuses its plans.
+
+    {miles: {gt: 500}, id: {in: [1, 2]}}   ->   {miles: {gt: Slot(0)}, id: {in: Slot(1)}}    its form: miles{gt} id{in}
+                                                parameters  [500, [1, 2]]
+
+Cursors and ids of nodes are PackedValues: several values in one opaque text.
+"""
+from __future__ import annotations
+
+import base64
+import binascii
+from collections.abc import Iterable
+from typing import Any
+
+from graphql import (
+    GraphQLError,
+    GraphQLID,
+    GraphQLScalarType,
+    get_named_type,
+    is_enum_type,
+    is_input_object_type,
+    is_list_type,
+    is_non_null_type,
+)
+
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.values import document
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.query.builder import type_of_value
+from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.values import ANY, Type
+from phantomdb.frontends.graphql.planning.conditions import Slot
+from phantomdb.frontends.graphql.schema.enums import Labels
+
+
+@dataclass(frozen=True, slots=True)
+class PackedValues:
+    """`tag`: what the values belong to; plans depend on it. `values`: (value or Slot, its type), None for NULL."""
+
+    tag: int | str
+    values: tuple[tuple[Any, Type] | None, ...]
+
+
+def type_of(value: Any) -> Type:
+    """The type of a row's value; `any` for classes that only documents have, such as ObjectId."""
+    try:
+        return type_of_value(value)
+    except FeatureNotSupported:
+        return ANY
+
+
+def pack(tag: int | str, values: Iterable[Any]) -> str:
+    return base64.urlsafe_b64encode(document.encode([tag, *values])).decode()
+
+
+def unpack(text: Any, name: str) -> PackedValues:
+    """GraphQLError: the text is not a `name`."""
+    try:
+        decoded: Any = document.decode(base64.urlsafe_b64decode(text))
+        tag, *values = decoded
+        if not isinstance(tag, int | str):
+            raise TypeError
+        return PackedValues(tag, tuple(None if value is None else (value, type_of(value)) for value in values))
+    except (PhantomError, binascii.Error, TypeError, ValueError):
+        raise GraphQLError(f"this is not {name}") from None
+
+
+def node_id(text: str) -> PackedValues:
+    """The id of a row; the tag is the name of the row's type. GraphQLError."""
+    return unpack(text, "the id of a node")
+
+
+def with_slots(value: Any, type_: Any, parameters: list[Any]) -> tuple[Any, Any]:
+    """(the value with a Slot in place of each parameter, its form), for an input of `type_`."""
+    if value is None:
+        return None, None
+    if is_non_null_type(type_):
+        type_ = type_.of_type
+    if is_enum_type(type_) and not isinstance(type_, Labels):
+        return value, repr(value)
+    if is_input_object_type(type_):
+        slotted, form = {}, []
+        for name, item in value.items():
+            slotted[name], own = with_slots(item, type_.fields[name].type, parameters)
+            form.append((name, own))
+        return slotted, tuple(form)
+    if is_list_type(type_) and not isinstance(get_named_type(type_), GraphQLScalarType | Labels):
+        pairs = [with_slots(item, type_.of_type, parameters) for item in value]
+        return [item for item, _ in pairs], ("list", *(form for _, form in pairs))
+    if type_ is GraphQLID:
+        value = node_id(value)
+    if isinstance(value, PackedValues):
+        values: list[tuple[Any, Type] | None] = []
+        for pair in value.values:
+            if pair is not None:
+                parameters.append(pair[0])
+                pair = Slot(len(parameters) - 1), pair[1]
+            values.append(pair)
+        return PackedValues(value.tag, tuple(values)), (value.tag, *(pair and pair[1] for pair in values))
+    parameters.append(value)
+    return Slot(len(parameters) - 1), True

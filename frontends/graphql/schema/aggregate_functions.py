@@ -1,0 +1,35 @@
+"""The aggregate functions of the schema, and the attributes that each of them takes."""
+from __future__ import annotations
+
+from phantomdb.core.query.errors import QueryError
+from phantomdb.core.query.functions.registry import resolve
+from phantomdb.core.values import INT, Kind, Type
+from phantomdb.frontends.graphql.planning.conditions import has_class
+from phantomdb.frontends.graphql.schema.model import Attribute, Entity
+
+FUNCTIONS = ("countDistinct", "sum", "avg", "min", "max")
+_UNORDERED = (Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.BOOL)
+
+
+def result_type(function: str, item: Attribute) -> Type | None:
+    """The function's result type for an attribute; None: the function does not take its values."""
+    if function == "countDistinct":
+        return INT
+    if item.type.kind in _UNORDERED or (item.path and not has_class(item.type)) or (
+            function in ("sum", "avg") and not item.type.is_number and item.type.kind is not Kind.INTERVAL):
+        return None
+    try:
+        return resolve(function, [item.type]).result
+    except QueryError:
+        return None
+
+
+def result_types(function: str, entity: Entity) -> dict[str, Type]:
+    """The function's result type for each attribute that it takes, by name."""
+    return {name: type_ for name, item in entity.attributes.items()
+            if (type_ := result_type(function, item)) is not None}
+
+
+def type_kind(function: str) -> str:
+    """The function's part in the names of its types. min and max share their types."""
+    return "Extreme" if function in ("min", "max") else function[0].upper() + function[1:]

@@ -1,0 +1,58 @@
+"""The part of a schema that its fields use while they are built, compiled and run. Schema (builder.py) puts the fields
+together into types."""
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Hashable
+from typing import Any, NamedTuple, TypeVar, cast
+
+from graphql import GraphQLList, GraphQLNonNull, GraphQLObjectType
+
+from phantomdb.core.access.rights import rights_of
+from phantomdb.core.bounded import Bounded
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.query import plan
+from phantomdb.core.roles import AnyRole
+from phantomdb.frontends.graphql.limits import Limits
+from phantomdb.frontends.graphql.schema.inputs import Inputs
+from phantomdb.frontends.graphql.schema.lazy import LazySchema
+from phantomdb.frontends.graphql.schema.model import Entity, TypeNames
+
+T = TypeVar("T")
+CACHED_SEARCHES = 100                    # queries that mutations use to look up rows
+
+
+class Audience(NamedTuple):
+    """What a schema depends on, besides the catalog. `search_path`: for the bodies of functions."""
+
+    database: str
+    role: AnyRole
+    search_path: tuple[str, ...]
+    limits: Limits
+
+
+class SchemaBase(ABC):
+    """`entities`: by id of the table. `graphql`: graphql-core's schema."""
+
+    def __init__(self, catalog: Catalog, audience: Audience, entities: dict[int, Entity], types: TypeNames,
+                 graphql: LazySchema) -> None:
+        self.catalog, self.audience, self.entities, self.types = catalog, audience, entities, types
+        self.limits, self.graphql = audience.limits, graphql
+        self.rights = rights_of(catalog, audience.role)
+        self.inputs = Inputs(catalog, entities, types)
+        self.searches: Bounded[Hashable, plan.Query] = Bounded(CACHED_SEARCHES)
+        self._made: dict[Hashable, object] = {}
+        self.untyped: set[tuple[str, ...]] = set()           # fields that have another type in some document
+
+    def once(self, key: Hashable, make: Callable[[], T]) -> T:
+        """The same types for all fields that ask with this key."""
+        if key not in self._made:
+            self._made[key] = make()
+        return cast("T", self._made[key])
+
+    @abstractmethod
+    def object_type(self, entity: Entity) -> GraphQLObjectType:
+        """The type of an entity's rows."""
+
+    def rows_type(self, entity: Entity) -> Any:
+        return GraphQLNonNull(GraphQLList(GraphQLNonNull(self.object_type(entity))))

@@ -1,0 +1,284 @@
+"""The GraphQL schema of a catalog, for one role.
+
+    type Query {
+      flight(where: FlightWhere, orderBy: [FlightOrder!], limit: Int, offset: Int, asOf: DateTime): [Flight!]!
+      flightById(id: Int!, asOf: DateTime): Flight
+      flightConnection(first: Int, after: Cursor, ...): FlightConnection!
+      flightAggregate(where: FlightWhere): FlightAggregate!
+      flightGroups(where: FlightWhere): [FlightGroup!]!
+      node(id: ID!): Node
+    }
+    type Flight implements Node {
+      _nodeId: ID!  id: Int!  miles: Int  airline: Airline!  booking(where: ...): [Booking!]!  bookingAggregate: ...
+    }
+    type Mutation { insertFlight(rows: [FlightInsert!]!): [Flight!]!  updateFlight  upsertFlight  deleteFlight ... }
+    type Subscription { what Query has, and flightDeltas, _changes }
+
+Types are built when a request names them (lazy.py). Each field has in `extensions[SCHEMA_FIELD]` the object that
+compiles it (compiler.py). graphql-core uses the same schema to parse, validate and answer introspection.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+
+from graphql import (
+    GraphQLArgument,
+    GraphQLBoolean,
+    GraphQLField,
+    GraphQLList,
+    GraphQLNonNull,
+    GraphQLObjectType,
+    GraphQLString,
+    specified_directives,
+)
+
+from phantomdb.core.access.rights import rights_of
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.tables.fields import KnownFields
+from phantomdb.core.values import TIMESTAMPTZ
+from phantomdb.frontends.graphql.explain import EXPLAIN
+from phantomdb.frontends.graphql.fields.aggregates import Aggregates
+from phantomdb.frontends.graphql.fields.basic import AttributeField, KeyField, RowField, RowsField
+from phantomdb.frontends.graphql.fields.connections import Connections
+from phantomdb.frontends.graphql.fields.functions import function_arguments, function_field
+from phantomdb.frontends.graphql.fields.mutations import mutation_names, mutations
+from phantomdb.frontends.graphql.fields.nodes import NODE, id_field, node_field
+from phantomdb.frontends.graphql.fields.objects import object_field
+from phantomdb.frontends.graphql.fields.resolvers import Resolver, ResolverField, computed_field
+from phantomdb.frontends.graphql.fields.subscriptions import LiveField, changes_field, steps_field
+from phantomdb.frontends.graphql.planning.calls import Origin
+from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD
+from phantomdb.frontends.graphql.schema.base import Audience, SchemaBase
+from phantomdb.frontends.graphql.schema.inputs import common_types, enum_name
+from phantomdb.frontends.graphql.schema.lazy import LazySchema
+from phantomdb.frontends.graphql.schema.model import (
+    DELTAS,
+    NODE_ID,
+    RESERVED_FIELDS,
+    ROWS_FIELDS,
+    Entity,
+    TypeNames,
+    entities,
+    renewed_entities,
+)
+from phantomdb.frontends.graphql.schema.names import Names
+from phantomdb.frontends.graphql.schema.rights import entities_of
+from phantomdb.frontends.graphql.schema.routines import Routine, functions_of, routines
+from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
+
+_MOMENT = scalar_of(TIMESTAMPTZ).graphql
+_AS_OF = GraphQLArgument(_MOMENT, description="Rows as they were at this moment.")
+_NOBODY = 0                              # the owner of fields that belong to no table
+_PATH = {"path": GraphQLArgument(GraphQLList(GraphQLNonNull(GraphQLString)))}            # to a value inside
+
+
+class _RootNames:
+    """The names of the root types' fields, each with the id of its table or function. They do not depend on the
+    fields of documents."""
+
+    def __init__(self, entities: Mapping[int, Entity], functions: Iterable[str]) -> None:
+        """`functions`: names of other fields of Mutation."""
+        self.rows: dict[str, int] = {}
+        readable = {number: entity for number, entity in entities.items() if entity.attributes}
+        for number, entity in readable.items():
+            for ending in ROWS_FIELDS:
+                if ending != "Connection" or entity.row_key:
+                    self.rows[entity.fields[ending]] = number
+            self.rows |= {entity.fields[key.index]: number for key in entity.keys}
+        self.deltas = {entity.fields[DELTAS]: number for number, entity in readable.items()}
+        wanted = sorted(((order, number, name) for number, entity in entities.items()
+                         for order, name in mutation_names(entity)), key=lambda item: item[0])
+        names = Names(functions)                             # older tables keep their names, as in Query
+        self.mutations = {names.take(name): number for _, number, name in wanted}
+        self.mutations_of: dict[int, list[str]] = {number: [] for number in entities}
+        for name, number in self.mutations.items():
+            self.mutations_of[number].append(name)
+        self._taken_mutations = names
+        self.routines: dict[int, Routine] = {}               # root fields, by id of the function
+        self.computed: dict[int, list[Routine]] = {}         # by id of the entity that has the fields
+
+    def add_objects(self, catalog: Catalog, audience: Audience, entities: Mapping[int, Entity], types: TypeNames,
+                    queries: Names) -> None:
+        """Names enums and functions, in the order of their age. `queries`: the names that Query has so far."""
+        found, rights = catalog.database(audience.database), rights_of(catalog, audience.role)
+        for schema in [] if found is None else catalog.schemas(found.id):
+            for enumeration in sorted(catalog.enumerations(schema.id), key=lambda item: item.id):
+                for kind in ("", "Where", "ListWhere"):
+                    enum_name(catalog, types, enumeration, kind)
+        functions = [function for function in functions_of(catalog, audience.database)
+                     if rights.may("execute", function) and rights.may_use(function)]
+        readable = {number: entity for number, entity in entities.items() if entity.attributes}
+        for routine in routines(catalog, functions, readable, types, queries, self._taken_mutations) if functions \
+                else ():
+            number = routine.function.id
+            if routine.entity is not None:
+                types.of(routine.entity, "")
+            if routine.owner is not None:
+                self.computed.setdefault(routine.owner.relation.id, []).append(routine)
+                continue
+            self.routines[number] = routine
+            (self.mutations if routine.is_mutation else self.rows).update(
+                {routine.name + ending: number for ending in routine.endings})
+            if routine.endings == ROWS_FIELDS:
+                self.deltas[routine.name + DELTAS] = number
+
+
+class Schema(SchemaBase):
+    """The schema of one catalog."""
+
+    def __init__(self, catalog: Catalog, audience: Audience, known: Callable[[Table], KnownFields],
+                 resolvers: Sequence[Resolver] = (), previous: Schema | None = None) -> None:
+        """`previous`: an earlier schema with the same resolvers, whose unchanged parts are reused."""
+        rights = rights_of(catalog, audience.role)
+        self._resolvers = [resolver for resolver in resolvers if resolver.is_for(rights)]
+        self._known: dict[int, KnownFields] = {}             # of collections
+
+        def remembered(table: Table) -> KnownFields:
+            return self._known.setdefault(table.id, known(table))
+        by_id = None if previous is None or previous.catalog is not catalog else renewed_entities(
+            previous._all, previous._known, remembered)
+        if by_id is None or previous is None:
+            types, queries = TypeNames(), Names((*RESERVED_FIELDS, "_changes", *self._resolver_fields("Query")))
+            by_id = entities(catalog, audience.database, remembered, types, queries,
+                             None if previous is None else previous._all)
+            granted = entities_of(rights, by_id)
+            self._names = _RootNames(granted, self._resolver_fields("Mutation"))
+            self._names.add_objects(catalog, audience, granted, types, queries)
+        else:
+            self._names, types, granted = previous._names, previous.types, entities_of(rights, by_id)
+        self._all: dict[int, Entity] = by_id                 # whatever the role
+        super().__init__(catalog, audience, granted, types,
+                         LazySchema([*specified_directives, EXPLAIN], types.owner, common_types))
+        # their known fields may change without a change of the catalog
+        self.has_collections = any(entity.is_collection for entity in granted.values())
+        self._objects: dict[int, GraphQLObjectType] = {}
+        self._connections, self._aggregates = Connections(self), Aggregates(self.inputs)
+        functions = {owner: dict.fromkeys(self._resolver_fields(owner), _NOBODY) for owner in ("Query", "Mutation")}
+        names = dict(self._names.rows)
+        if any(entity.primary_key for entity in self.entities.values()):
+            names["node"] = _NOBODY
+        self.graphql.query_type = self.graphql.root(
+            "Query", {**names, **functions["Query"]} or {"_empty": _NOBODY}, self._query)
+        self.graphql.mutation_type = self.graphql.root(
+            "Mutation", {**functions["Mutation"], **self._names.mutations}, self._mutation)
+        self.graphql.subscription_type = self.graphql.root(
+            "Subscription", {**names, **self._names.deltas, "_changes": _NOBODY}, self._subscription)
+
+    def object_type(self, entity: Entity) -> GraphQLObjectType:
+        cached = self._objects.get(entity.relation.id)
+        return self._objects.setdefault(entity.relation.id, self._object(entity)) if cached is None else cached
+
+    # ---------------------------------------------------------------- root fields
+
+    def _rows(self, owner: int) -> dict[str, GraphQLField]:
+        """The fields that both Query and Subscription have for an entity, or for no entity."""
+        if owner == _NOBODY:
+            return {"node": node_field()} if any(item.primary_key for item in self.entities.values()) else {}
+        entity = self.entities.get(owner)
+        if entity is None:
+            routine = self._names.routines.get(owner)
+            return {} if routine is None or routine.is_mutation else self._function_fields(routine)
+        if not entity.attributes:
+            return {}
+        fields = self._members(entity, None)
+        for key in entity.keys:
+            fields[entity.fields[key.index]] = GraphQLField(
+                self.object_type(entity), self.inputs.key_arguments(key),
+                extensions={SCHEMA_FIELD: KeyField(entity, key)})
+        return fields
+
+    def _subscription(self, owner: int) -> dict[str, GraphQLField]:
+        fields = self._rows(owner)
+        for field in fields.values():
+            field.extensions[SCHEMA_FIELD] = LiveField(field.extensions[SCHEMA_FIELD])
+        if owner == _NOBODY:
+            fields["_changes"] = changes_field()
+        elif owner in self.entities and fields:
+            fields[self.entities[owner].fields[DELTAS]] = steps_field(self, self.entities[owner])
+        elif (routine := self._names.routines.get(owner)) and routine.entity and routine.endings == ROWS_FIELDS:
+            fields[routine.name + DELTAS] = self._with_arguments(routine, steps_field(self, routine.entity, routine))
+        return fields
+
+    def _query(self, owner: int) -> dict[str, GraphQLField]:
+        fields = self._rows(owner)
+        if owner != _NOBODY:                                 # Relay wants `node` to have one argument
+            has_past = self.rights.may_read_past or not isinstance(self.audience.role, str)
+            for field in fields.values() if has_past and owner in self.entities else ():
+                field.args["asOf"] = _AS_OF
+            return fields
+        fields |= self._resolver_fields("Query")
+        return fields or {"_empty": GraphQLField(GraphQLBoolean, description="There is no table to read.")}
+
+    def _mutation(self, owner: int) -> dict[str, GraphQLField]:
+        if owner == _NOBODY:
+            return self._resolver_fields("Mutation")
+        if owner not in self.entities:
+            routine = self._names.routines.get(owner)
+            return self._function_fields(routine) if routine is not None and routine.is_mutation else {}
+        fields = sorted(mutations(self, self.entities[owner]), key=lambda item: item[0])
+        return {name: field for name, (_, field) in zip(self._names.mutations_of[owner], fields, strict=True)}
+
+    def _resolver_fields(self, owner: str) -> dict[str, GraphQLField]:
+        return {resolver.name: resolver.field(ResolverField(resolver))
+                for resolver in self._resolvers if resolver.owner == owner}
+
+    def _function_fields(self, routine: Routine) -> dict[str, GraphQLField]:
+        if routine.entity is None or routine.endings != ROWS_FIELDS:
+            return {routine.name: function_field(self, routine)}
+        return {name: self._with_arguments(routine, field)
+                for name, field in self._members(routine.entity, routine).items()}
+
+    def _with_arguments(self, routine: Routine, field: GraphQLField) -> GraphQLField:
+        field.args = function_arguments(self, routine) | field.args
+        field.description = f"Rows of the function {routine.function.signature}."
+        return field
+
+    def _members(self, entity: Entity, origin: Origin) -> dict[str, GraphQLField]:
+        """The fields with an entity's rows: all rows, or those of a relation or a function."""
+        name, connection, aggregate, groups = (
+            entity.fields[ending] if origin is None else origin.name + ending for ending in ROWS_FIELDS)
+        comment = entity.relation.comment if isinstance(entity.relation, Table) else ""
+        if not comment and entity.name != entity.base_name:
+            comment = f'Rows of "{entity.relation.name}".'
+        fields = {name: GraphQLField(
+            self.rows_type(entity), self.inputs.list_arguments(entity), description=comment or None,
+            extensions={SCHEMA_FIELD: RowsField(entity, origin)})}
+        if entity.row_key or isinstance(origin, Routine):
+            fields[connection] = self._connections.field(entity, origin)
+        fields[aggregate] = self._aggregates.field(entity, origin)
+        fields[groups] = self._aggregates.groups_field(entity, origin)
+        return fields
+
+    # ---------------------------------------------------------------- the type of an entity
+
+    def _object(self, entity: Entity) -> GraphQLObjectType:
+        def fields() -> dict[str, GraphQLField]:
+            members = {NODE_ID: id_field()} if entity.primary_key else {}
+            for name, item in entity.attributes.items():
+                if item.members:
+                    members[name] = object_field(entity, item)
+                    continue
+                type_ = self.inputs.value_type(item.type)
+                has_path = type_ is JSON_SCALAR              # the path may lead to nothing
+                members[name] = GraphQLField(
+                    type_ if item.is_nullable or has_path else GraphQLNonNull(type_), _PATH if has_path else None,
+                    description=item.comment or None, extensions={SCHEMA_FIELD: AttributeField(item)})
+            for name, relation in entity.relations.items():
+                target = self.entities[relation.target]
+                if relation.is_list:
+                    members |= self._members(target, relation)
+                else:
+                    type_ = self.object_type(target)
+                    members[name] = GraphQLField(type_ if relation.is_nullable else GraphQLNonNull(type_),
+                                                 extensions={SCHEMA_FIELD: RowField(relation)})
+            for routine in self._names.computed.get(entity.relation.id, ()):
+                members |= self._function_fields(routine)
+            for own in self._resolvers:                      # a resolver replaces a column of the same name
+                if own.owner == entity.type_name and (entity.grants is None
+                                                      or entity.attributes.keys() >= set(own.attributes)):
+                    members[own.name] = computed_field(own, entity)
+            return members
+        comment = entity.relation.comment if isinstance(entity.relation, Table) else ""
+        return GraphQLObjectType(entity.type_name, fields, [NODE] if entity.primary_key else [],
+                                 description=comment or None)

@@ -1,0 +1,124 @@
+"""Which SQL functions are fields, and under which names.
+
+    search_notes(word text) RETURNS SETOF note STABLE          Query.searchNotes(word: String!, where: ...): [Note!]!
+    like_note(note_id int) RETURNS int VOLATILE                Mutation.likeNote(noteId: Int!): Int
+    note_preview(note, size int DEFAULT 20) RETURNS text STABLE          Note.preview(size: Int): String
+
+Functions are named after everything else, so a new one never takes a name from a table. functions.py compiles them.
+"""
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Function, FunctionParameter
+from phantomdb.core.query.errors import UndefinedObject
+from phantomdb.core.values import Composite, Type
+from phantomdb.frontends.graphql.schema.model import (
+    DELTAS,
+    RESERVED_ATTRIBUTES,
+    ROWS_FIELDS,
+    Entity,
+    Record,
+    TypeNames,
+    add_view_columns,
+    full_name,
+)
+from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled
+
+# Those of lists. A function's argument of such a name gets an underscore at its end, if it returns a set.
+_LIST_ARGUMENTS = frozenset({"where", "orderBy", "limit", "offset", "having", "first", "last", "after", "before"})
+
+
+@dataclass(slots=True, eq=False)
+class Routine:
+    """A function as a field. `owner`: the entity whose row is its first argument; None: it is a root field.
+    `arguments`: the others, by their names in GraphQL. `entity`: of the rows that it returns; None: it returns
+    values."""
+
+    name: str
+    function: Function
+    owner: Entity | None
+    arguments: Mapping[str, FunctionParameter]
+    result: Type
+    entity: Entity | None
+
+    @property
+    def is_mutation(self) -> bool:
+        return self.function.volatility == "volatile"
+
+    @property
+    def endings(self) -> tuple[str, ...]:
+        """Of the names of its fields in Query or in the owner's type."""
+        return ROWS_FIELDS if self.function.is_set and self.entity is not None and not self.is_mutation else ("",)
+
+
+def functions_of(catalog: Catalog, database: str) -> list[Function]:
+    """The functions that can be called for a result, the oldest first."""
+    found = catalog.database(database)
+    schemas = [] if found is None else catalog.schemas(found.id)
+    return sorted([function for schema in schemas for function in catalog.functions(schema.id)
+                   if not (function.is_trigger or function.is_procedure)], key=lambda function: function.id)
+
+
+def routines(catalog: Catalog, functions: list[Function], entities: Mapping[int, Entity], types: TypeNames,
+             queries: Names, mutations: Names) -> Iterator[Routine]:
+    """`queries`, `mutations`: the names of the root fields so far. A function is left out if it takes or returns rows
+    that have no type here."""
+    from phantomdb.frontends.sql.routines.signature import signature_of
+    records: dict[int, Entity] = {}
+    members: dict[int, Names] = {}
+    for function in functions:
+        try:
+            signature = signature_of(function, catalog)
+        except UndefinedObject:                              # its table is gone
+            continue
+        parameters = [FunctionParameter(item.name, type_, item.default)
+                      for item, type_ in zip(function.parameters, signature.arguments, strict=True)]
+        first = parameters[0].type.composite if parameters else None
+        owner = None if first is None or function.volatility == "volatile" else entities.get(first.id)
+        if owner is not None:
+            del parameters[0]
+        if any(_has_rows(item.type) for item in parameters) or (owner is not None and owner.is_collection):
+            continue
+        entity, row = None, signature.result.composite
+        if row is not None:
+            is_relation = bool(row.id) and not isinstance(catalog.get(row.id), Composite)
+            entity = entities.get(row.id) if is_relation else records.setdefault(
+                row.id or function.id, _record(catalog, function, row, types))
+            if entity is None or entity.is_collection:
+                continue
+        wanted = full_name(catalog, function)
+        names = mutations if function.volatility == "volatile" else queries
+        if owner is not None:
+            wanted = function.name.removeprefix(f"{owner.relation.name}_") or function.name
+            if owner.relation.id not in members:
+                members[owner.relation.id] = Names((*RESERVED_ATTRIBUTES, *owner.attributes, *(
+                    name + ending for name in owner.relations for ending in ROWS_FIELDS)))
+            names = members[owner.relation.id]
+        has_list = function.is_set and function.volatility != "volatile"
+        name = names.take(field_name(wanted), (*ROWS_FIELDS, DELTAS) if has_list and entity else ("",),
+                          other=spelled(wanted))
+        yield Routine(name, function, owner, _arguments(parameters, has_list), signature.result, entity)
+
+
+def _has_rows(type_: Type) -> bool:
+    return type_.composite is not None or (type_.element is not None and _has_rows(type_.element))
+
+
+def _record(catalog: Catalog, function: Function, row: Composite, types: TypeNames) -> Entity:
+    """The entity of a composite type, or of a function's OUT parameters."""
+    name = full_name(catalog, row) if row.id else f"{full_name(catalog, function)}_record"
+    record = Record(row.id or function.id, name, row.names, row.types)
+    entity = Entity(record, name, types)
+    entity.fields[""] = entity.base_name
+    add_view_columns(entity, record)
+    return entity
+
+
+def _arguments(parameters: list[FunctionParameter], has_list: bool) -> dict[str, FunctionParameter]:
+    reserved = {"asOf", *(_LIST_ARGUMENTS if has_list else ())}
+    names = Names(reserved)
+    wanted = [field_name(item.name or f"arg{position}") for position, item in enumerate(parameters)]
+    return {names.take(name + "_" * (name in reserved)): item for name, item in zip(wanted, parameters, strict=True)}
