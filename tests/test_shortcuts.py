@@ -72,6 +72,13 @@ def test_explain_names_the_way_that_is_counted(db: phantomdb.Database, text: str
     assert missed(db, lambda: db.sql(text, parameters)) == dict.fromkeys(re.findall(r"\((.*)\)", shown), 1)
 
 
+def test_a_change_of_many_rows_is_shown_and_counted(db: phantomdb.Database) -> None:
+    db.sql("INSERT INTO ware SELECT i, 'cup' FROM generate_series(3, 6000) AS g(i)")
+    text = "UPDATE ware SET name = name"
+    assert ("Fast Path: none (sql_many_rows)",) in db.sql(f"EXPLAIN {text}").fetchall()
+    assert missed(db, lambda: db.sql(text)) == {"sql_many_rows": 1}
+
+
 def test_a_change_that_needs_the_session_is_shown_and_counted(db: phantomdb.Database) -> None:
     text = "UPDATE ware SET name = set_config('a.b', 'c', false) WHERE id = 1"
     assert ("Fast Path: change in the session",) in db.sql(f"EXPLAIN {text}").fetchall()

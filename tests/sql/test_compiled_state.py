@@ -52,6 +52,10 @@ def test_a_default_of_now_is_the_time_in_the_sessions_zone(db: phantomdb.Databas
             for number in (2, 3, 4):
                 at = session.sql("INSERT INTO t (id) VALUES (?) RETURNING at", [number]).scalar()
                 assert at == now + datetime.timedelta(hours=hours)
+            assert session.sql("SELECT localtimestamp, current_date").fetchall() == [(at, at.date())]
+        later = session.sql("SELECT ? + interval '1 month 1 day 1 hour'", [datetime.datetime(
+            2024, 1, 30, 20, tzinfo=datetime.UTC)]).scalar()                 # January 31 in Tokyo
+        assert later == datetime.datetime(2024, *((2, 29) if hours else (3, 1)), 21, tzinfo=datetime.UTC)
 
 
 def test_a_repeated_statement_at_read_committed_sees_new_rows_and_definitions(db: phantomdb.Database) -> None:

@@ -73,6 +73,8 @@ class AttemptFields:
     trigger_depth: int
     def __init__(self, caller: SessionState, catalog: Catalog, core: TransactionCore, open_rows: RowTransaction | None
                  ) -> None: ...
+    def use(self, relations: frozenset[int], fences: tuple[bytes, ...]) -> None:
+        """Makes the commit fail if the definition of one of the relations has changed by then."""
     @property
     def timezone(self) -> str: ...
     @property

@@ -14,6 +14,7 @@ from ..storage.status cimport raise_status
 from ..storage.transaction cimport TRANSACTION_OPEN, TransactionCore, TransactionKeySpace
 from ..storage.write_set cimport write_set_mark
 from .row_reader cimport ROWS_PREFIX, remember
+from .writes import fence as _fence
 
 cdef enum:
     CATALOG_PREFIX = 0x63            # core/catalog/keys.py has the same
@@ -102,6 +103,12 @@ cdef class AttemptFields:
     def __init__(self, SessionFields caller not None, catalog, core, RowsFields open_rows):
         self.caller, self.catalog, self.core, self.open_rows = caller, catalog, core, open_rows
         self.scope, self.trigger_depth = caller.scope, caller.trigger_depth
+
+    def use(self, frozenset relations not None, tuple fences not None):
+        if self.open_rows is None:
+            _fence(self.core, fences)
+        else:
+            self.open_rows.fence_at(relations, fences, True)
 
     @property
     def timezone(self):

@@ -60,6 +60,7 @@ class ChangeRun(StatementRun):
     takes_numbers: bool
     needs_attempt: bool
     def run(self, session: SessionState, parameters: Sequence[Any]) -> Result | None: ...
+    def run_in(self, attempt: Attempt, parameters: Sequence[Any]) -> Result | None: ...
     def _run(self, session: SessionState, apply: Callable[..., Any], parameters: Any) -> Any:
         """The result of `apply`, in the open transaction or in one of its own. None: nothing has changed."""
 

@@ -22,7 +22,7 @@ from .row_expressions import computed_rows
 from .row_operators import TooManyRows as _TooManyRows
 from .row_reader cimport RowReader, is_current
 from .row_reader import STALE as _STALE
-from .session_fields cimport RowsFields, SessionFields, is_holding, settles
+from .session_fields cimport AttemptFields, RowsFields, SessionFields, is_holding, settles
 from .writes import LoneChanges
 
 cdef object _computed_rows = computed_rows, _stale = _STALE
@@ -143,6 +143,15 @@ cdef class ChangeRun(StatementRun):
             session.sequence_values.update(session.engine.tables.sequences.noted())
         if changed is None:
             return None
+        return self.noted(session, changed)
+
+    def run_in(self, AttemptFields attempt not None, parameters):
+        attempt.use(self.used, self.fences)
+        changed = self.apply(attempt.core, parameters, attempt.open_rows, attempt)
+        return None if changed is None else self.noted(attempt.caller, changed)
+
+    cdef ResultFields noted(self, SessionFields session, changed):
+        """Counts the changed rows, and makes their result."""
         count = changed if self.names is None else len(changed)
         if self.counts is None:
             self.counts = session.engine.figures.changed
@@ -159,7 +168,7 @@ cdef class ChangeRun(StatementRun):
             return None
         if session.all_rows is not None:
             return self.applied_within(session, session.all_rows, apply, parameters)
-        if session.has_work_at_commit or session.settings.get("default_transaction_read_only") == "on":
+        if session._temporary.at_commit or session.settings.get("default_transaction_read_only") == "on":
             return None
         holder, commits = session.advisory_holder, session.commits
         if holder.locks is not None:

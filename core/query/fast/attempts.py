@@ -13,7 +13,6 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, cast
 
 from phantomdb.core._ext.rows.session_fields import AttemptFields
-from phantomdb.core._ext.rows.writes import fence
 from phantomdb.core.query import plan
 from phantomdb.core.query.functions.registry import Volatility, volatility_of
 from phantomdb.core.query.planning.facts import ELSEWHERE, ROUTINE, VOLATILE, facts
@@ -103,13 +102,6 @@ class Attempt(AttemptFields):
         returned: Row | None = caller.frontend("sql").fire(table, trigger, operation, new, old, self)
         self.trigger_depth -= 1
         return returned
-
-    def use(self, relations: frozenset[int], fences: tuple[bytes, ...]) -> None:
-        """Makes the commit fail if the definition of one of the relations has changed by then."""
-        if self.open_rows is None:
-            fence(self.core, fences)
-        else:
-            self.open_rows.fence_at(relations, fences, True)
 
 
 class QueryAttempt(Attempt):

@@ -29,9 +29,11 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.query import context, plan
 from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.query.result import Result
+from phantomdb.core.query.rows.executor import MOST_COST
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.query.fast.prepared import PreparedQuery
     from phantomdb.core.query.session_state import SessionState
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
@@ -141,9 +143,9 @@ Change = Callable[..., Any]
 
 class FastChange(ChangeRun, FastStatement):
     """`apply_many` takes rows of parameters, and gives a number. `names` and `types` are those of RETURNING; `names`
-    is None without it."""
+    is None without it. `query` finds the rows, unless a key or VALUES does."""
 
-    __slots__ = ()
+    __slots__ = ("query",)
 
     def __init__(self, catalog: Catalog, tag: str, is_exact: bool, table: int, apply: Change,
                  apply_many: Change | None = None, names: tuple[str, ...] | None = None, types: tuple[Type, ...] = ()
@@ -151,19 +153,15 @@ class FastChange(ChangeRun, FastStatement):
         FastStatement.__init__(self, catalog, tag, is_exact)
         self.table, self.apply, self.apply_many = table, apply, apply_many
         self.names, self.types = names, types
+        self.query: PreparedQuery | None = None
         self.takes_numbers = False                           # from sequences, which currval() must know
         self.needs_attempt = False                           # for its triggers, or functions such as now()
         self.add_relations((table,))
 
-    def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
-        attempt.use(self.used, self.fences)
-        changed = self.apply(attempt.core, parameters, attempt.open_rows, attempt)
-        if changed is None:
-            return None
-        count = changed if self.names is None else len(changed)
-        attempt.caller.engine.figures.note(self.table, count)
-        rows = None if self.names is None else changed
-        return Result(self.names or (), self.types, rows, None, self.tag, count)
+    @property
+    def has_many_rows(self) -> bool:
+        """Whether the estimates leave it to the general path, where it can be cancelled."""
+        return self.query is not None and ((row_plan := self.query.row_plan()) is None or row_plan.cost > MOST_COST)
 
     def run_many(self, session: SessionState, rows: Sequence[Parameters]) -> int | None:
         """run() for each row of parameters, all or none. Returns the total number of changed rows."""

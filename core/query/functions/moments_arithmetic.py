@@ -76,6 +76,8 @@ def add(local: datetime, span: Interval) -> datetime:
 def add_moment(moment: datetime, span: Interval) -> datetime:
     """Adds to a timestamp with time zone."""
     if span.months or span.days:
+        if zones.is_session_time(moment):
+            return add(moment, span)
         # two steps, since the zone's offset may change between them
         for months, days in ((span.months, 0), (0, span.days)):
             if months or days:

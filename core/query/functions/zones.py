@@ -8,7 +8,7 @@ two hours behind UTC), as in PostgreSQL.
 """
 from __future__ import annotations
 
-from datetime import datetime, timedelta, timezone, tzinfo
+from datetime import UTC, datetime, timedelta, timezone, tzinfo
 
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import DatetimeOutOfRange, InvalidParameterValue
@@ -38,8 +38,16 @@ def session_zone() -> tzinfo:
     return context.current().zone
 
 
+def is_session_time(moment: datetime) -> bool:
+    """Whether a finite moment needs no conversion, since it and the session are both in UTC."""
+    return moment.tzinfo is UTC and moment.__class__ is datetime and not moment.fold and (
+        (running := context.running()) is not None and running.timezone == "UTC")
+
+
 def to_local(moment: datetime, zone: tzinfo | None = None) -> datetime:
     """What clocks in `zone` (None: the session's) show at `moment`."""
+    if zone is None and is_session_time(moment):
+        return datetime.combine(moment, moment.time())
     try:
         return moment.astimezone(zone or session_zone()).replace(tzinfo=None, fold=0)
     except (OverflowError, ValueError):

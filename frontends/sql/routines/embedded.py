@@ -14,6 +14,7 @@ from operator import itemgetter
 from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
+from phantomdb.core._ext.rows.routine_values import IS_NULL, WHOLE, Arguments
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.catalog import Catalog
@@ -43,8 +44,7 @@ from phantomdb.frontends.sql.scope import Scope, Variables
 from phantomdb.frontends.sql.subscripts import with_subscripts
 
 KEPT_PLANS = 4                           # of one statement: for other search paths, or records of other types
-_WHOLE, _IS_NULL = -1, -2                # instead of the position of a field
-_OF_STEP = FOUND, _IS_NULL               # holds the place of a parameter whose value a step gives
+_OF_STEP = FOUND, IS_NULL                # holds the place of a parameter whose value a step gives
 _NO_TABLE = plan.Values((), ((),))
 _Input = tuple[int, int]                 # (slot, field)
 
@@ -71,7 +71,8 @@ class FrameVariables(Variables):
         return self._value(target)
 
     def values(self) -> list[Any]:
-        return _arguments(self.inputs, self._frame.values)
+        values: list[Any] = Arguments(self.inputs)(self._frame.values)
+        return values
 
     def _value(self, target: Target) -> plan.Expression:
         slot = target.variable.slot
@@ -82,9 +83,9 @@ class FrameVariables(Variables):
         if type_ is None:
             return self._builder.literal(None)
         if type_.composite is None:
-            return self._parameter((slot, _WHOLE), type_)
+            return self._parameter((slot, WHOLE), type_)
         fields = [self._parameter((slot, position), field) for position, field in enumerate(type_.composite.types)]
-        return self._builder.row(type_, fields, self._parameter((slot, _IS_NULL), BOOL))
+        return self._builder.row(type_, fields, self._parameter((slot, IS_NULL), BOOL))
 
     def _parameter(self, source: _Input, type_: Type) -> plan.Parameter:
         if source not in self.inputs:
@@ -94,26 +95,18 @@ class FrameVariables(Variables):
         return plan.Parameter(type_, self.inputs.index(source))
 
 
-def _arguments(inputs: Sequence[_Input], values: list[Any]) -> list[Any]:
-    arguments = []
-    for slot, field in inputs:
-        value = values[slot]
-        arguments.append(value and value[field] if field >= 0 else value if field == _WHOLE else value is None)
-    return arguments
-
-
 class Plan:
     """One binding of a statement. `row`: the type of its rows. `evaluate`: computes an expression from the values of a
     frame; None: `bound` has to run."""
 
-    __slots__ = ("bound", "evaluate", "inputs", "invocation", "needs_context", "needs_session", "row", "scope", "type",
-                 "types", "version")
+    __slots__ = ("arguments", "bound", "evaluate", "invocation", "needs_context", "needs_session", "row", "scope",
+                 "type", "types", "version")
+    arguments: Arguments
     bound: BoundStatement
     invocation: Invocation
 
     def __init__(self, frame: Frame) -> None:
         self.version, self.scope = frame.rows.catalog.version, frame.session.scope
-        self.inputs: list[_Input] = []
         self.types: list[tuple[int, Type | None]] = []
         self.evaluate: Callable[[list[Any]], Any] | None = None
         self.needs_context = self.needs_session = False
@@ -153,13 +146,13 @@ class EmbeddedStatement:
         if frame.attempt is not None:
             bound = planned.bound
             result = None if bound.fast is None or bound.fields else bound.fast.run_in(
-                frame.attempt, _arguments(planned.inputs, frame.values))
+                frame.attempt, planned.arguments(frame.values))
             if result is None:
                 raise NeedsSession
             return result, planned
         session, mismatches = frame.session, None
         while True:
-            bound, arguments = planned.bound, _arguments(planned.inputs, frame.values)
+            bound, arguments = planned.bound, planned.arguments(frame.values)
             if session.read_inside is not None:
                 session.read_inside.update(bound.used)
             try:
@@ -192,7 +185,7 @@ class EmbeddedStatement:
         variables = queries.variables = FrameVariables(queries.builder, frame, self.namespace, self.statement)
         with frame.sql.binding(queries.names):
             self._bind(frame, queries, planned)
-        planned.inputs = variables.inputs
+        planned.arguments = Arguments(variables.inputs)
         planned.types += variables.types.items()
         self._plans = [planned, *[other for other in self._plans if not planned.replaces(other)][:KEPT_PLANS - 1]]
         return planned
@@ -235,14 +228,14 @@ class EmbeddedExpression(EmbeddedStatement):
             select.get("targetList", ())) == 1 else {}
         self._names = names_of(only["ColumnRef"]["fields"]) if "ColumnRef" in only else []
         target = namespace.find(self._names) if len(self._names) == 1 else None
-        self._slot = None if target is None else target.variable.slot        # a variable alone needs no plan
-        self._is_null = "isnull" in only.get("A_Const", ())                  # nor does NULL
+        self.slot = None if target is None else target.variable.slot         # a variable alone needs no plan
+        self.is_null = "isnull" in only.get("A_Const", ())                   # nor does NULL
 
     def value(self, frame: Frame) -> tuple[Any, Type]:
         """(its value as a variable holds it, its type). CardinalityViolation."""
-        if (slot := self._slot) is not None:
+        if (slot := self.slot) is not None:
             return frame.values[slot], frame.types[slot] or TEXT
-        if self._is_null:
+        if self.is_null:
             return None, TEXT
         planned = self._plan(frame)
         if planned.evaluate is None:
@@ -304,14 +297,13 @@ def _compiled(value: plan.Expression, inputs: Sequence[_Input]) -> Callable[[lis
     """Parameters become columns, since threads share the compiled expression."""
     value = substitute(value, lambda part, _: plan.Column(part.type, part.index) if isinstance(part, plan.Parameter)
                        else None)
-    slots = {index: slot for index, (slot, field) in enumerate(inputs) if field == _WHOLE}
+    slots = {index: slot for index, (slot, field) in enumerate(inputs) if field == WHOLE}
     type_ = value.type
     if len(slots) == len(inputs) and type_.composite is None:
         return compile_expression(value, slots, EvaluationContext())
-    evaluate = compile_expression(value, {index: index for index in range(len(inputs))}, EvaluationContext())
-    if type_.composite is None:
-        return lambda values: evaluate(_arguments(inputs, values))
-    return lambda values: held_value(evaluate(_arguments(inputs, values)), type_)
+    evaluate = Arguments(inputs, compile_expression(value, {index: index for index in range(len(inputs))},
+                                                    EvaluationContext()))
+    return evaluate if type_.composite is None else lambda values: held_value(evaluate(values), type_)
 
 
 class ChangedElement(EmbeddedExpression):

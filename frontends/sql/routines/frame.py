@@ -213,8 +213,8 @@ def converted(value: Any, source: Type, target: Type) -> Any:
 
 def field_converter(source: Type, target: Type) -> Callable[[Any], Any]:
     """A function that makes a field of a row of a held value that is not NULL."""
-    if source is not target and target.composite is None:
-        return _converter(source, target)
+    if target.composite is None:
+        return caster(source, target) if source is target else _converter(source, target)
     return lambda value: sql_value(converted(value, source, target), target)
 
 

@@ -252,9 +252,11 @@ class Compiler:
             raise (SyntaxFailure if nothing == "a procedure" else DatatypeMismatch)(
                 f"RETURN cannot have a parameter in {why}")
         value = _expression(node["expr"], names)
+        slot, is_null = value.slot, value.is_null            # most triggers end with one of these
 
         def run(frame: Frame) -> Jump:
-            held, type_ = value.value(frame)
+            held, type_ = (None, TEXT) if is_null else value.value(frame) if slot is None else (
+                frame.values[slot], frame.types[slot] or TEXT)
             frame.returned.append(held if held is None or type_ is frame.result else
                                   _as_result(held, type_, frame.result))
             return RETURN
