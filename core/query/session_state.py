@@ -322,11 +322,6 @@ class SessionState(SessionFields):
             or self.backend.is_terminated or rows.transaction._changes_catalog or rows.transaction.core.routed)
 
     @property
-    def has_work_at_commit(self) -> bool:
-        """Whether a temporary table has an ON COMMIT action."""
-        return bool(self._temporary.at_commit)
-
-    @property
     def in_transaction(self) -> bool:
         """Whether begin() was called and neither commit() nor rollback() yet."""
         return self._transaction is not None

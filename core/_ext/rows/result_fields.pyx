@@ -4,10 +4,6 @@
 cdef class ResultFields:
     """Its subclass has `_all()`."""
 
-    def __init__(self, names=(), types=(), _rows=None, _source=None, tag="", row_count=-1):
-        self.names, self.types, self._rows, self._source = names, types, _rows, _source
-        self.tag, self.row_count, self._part = tag, row_count, ()
-
     cpdef list fetchall(self):
         """The rows not yet fetched."""
         cdef object rows = self._all() if self._rows is None else self._rows

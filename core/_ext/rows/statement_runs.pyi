@@ -32,6 +32,8 @@ class StatementRun:
     fences: tuple[bytes, ...]
     version_row: bytes
     def is_for(self, catalog: Catalog) -> bool: ...
+    def without_rows(self) -> Result:
+        """A result that has only the tag."""
 
 class ReadRun(StatementRun):
     """Runs `read`."""
@@ -48,6 +50,7 @@ class QueryRun(StatementRun):
     types: tuple[Type, ...]
     prepared: PreparedQuery
     def run(self, session: SessionState, parameters: Sequence[Any]) -> Result | None: ...
+    def run_in(self, attempt: Attempt, parameters: Sequence[Any]) -> Result | None: ...
 
 class ChangeRun(StatementRun):
     """Runs `apply`; with `needs_attempt`, inside an Attempt."""

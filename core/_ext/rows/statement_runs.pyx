@@ -48,9 +48,6 @@ cdef class StatementRun:
     cdef public bytes version_row
     cdef list described
 
-    def __cinit__(self):
-        self.described = []
-
     cpdef bint is_for(self, catalog) except -1:
         return catalog is self.catalog or catalog.version == self.catalog.version
 
@@ -72,9 +69,14 @@ cdef class StatementRun:
 
     cdef ResultFields result(self, names, types, rows, count):
         cdef ResultFields result = <ResultFields> _result.__new__(_result)
+        if self.described is None:
+            self.described = []
         result.names, result.types, result._rows, result._part = names, types, rows, ()
         result.tag, result.row_count, result.described = self.tag, count, self.described
         return result
+
+    def without_rows(self):
+        return self.result((), (), None, -1)
 
 
 cdef class ReadRun(StatementRun):
@@ -128,6 +130,11 @@ cdef class QueryRun(StatementRun):
         if found is None or found is _stale:
             return None
         return self.result(self.names, self.types, found, len(found))
+
+    def run_in(self, AttemptFields attempt not None, parameters):
+        attempt.use(self.used, self.fences)
+        found = None if (values := self.fits(parameters)) is None else self.prepared.rows(attempt.core, values)
+        return None if found is None else self.result(self.names, self.types, found, len(found))
 
 
 cdef class ChangeRun(StatementRun):

@@ -5,10 +5,10 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query.fast.statements import FastStatement, Parameters
-from phantomdb.core.query.result import Result
 from phantomdb.core.query.session import Session
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.result import Result
     from phantomdb.core.query.session_state import SessionState
 
 TAGS = ("BEGIN", "COMMIT", "ROLLBACK")
@@ -33,4 +33,4 @@ class Control(FastStatement):
             session.commit()
         else:
             session.rollback()
-        return Result((), (), None, None, self.tag)
+        return self.without_rows()

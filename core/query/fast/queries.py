@@ -16,10 +16,10 @@ from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.statements import FastStatement, Parameters
 from phantomdb.core.query.planning.facts import CONTEXT, ROUTINE, VOLATILE, facts
 from phantomdb.core.query.planning.rewrite import walk
-from phantomdb.core.query.result import Result
 
 if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQuery
+    from phantomdb.core.query.result import Result
     from phantomdb.core.query.session_state import SessionState
 
 
@@ -44,12 +44,6 @@ class FastQuery(QueryRun, FastStatement):
         self.prepared, self.fits = prepared, fits
         query = prepared.query
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
-
-    def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
-        attempt.use(self.used, self.fences)
-        assert self.fits is not None
-        rows = None if (values := self.fits(parameters)) is None else self.prepared.rows(attempt.core, values)
-        return None if rows is None else Result(self.names, self.types, rows, None, self.tag, len(rows))
 
 
 class ContextQuery(FastQuery):
