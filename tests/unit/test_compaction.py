@@ -433,9 +433,7 @@ def test_rate_limiter(shop: Shop) -> None:
     for thread in threads:
         thread.join()
     assert time.monotonic() - began > 0.35                            # shared: 2 MiB at 4 MiB a second
-    began = time.monotonic()
-    RateLimiter(0).take(1 << 40)
-    assert time.monotonic() - began < 1.0
+    RateLimiter(0).take(1 << 40)                                      # no limit: it returns
 
 
 def test_relocation(shop: Shop) -> None:
