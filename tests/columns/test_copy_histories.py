@@ -162,7 +162,8 @@ def test_any_history_gives_the_answers_of_the_row_executor(seed: int, tmp_path: 
                                                            ) -> None:
     for owner, name, value in ((keeper, "FEW_CHANGES", 100), (keeper, "PENDING_CHANGES", 30), (copy, "STEP_KEYS", 25),
                                (keeper, "UNUSED_CHANGES", -70), (changes, "KEPT_CHANGES", 20), (load, "FEW_ROWS", 0),
-                               (making, "SMALL_BYTES", seed % 2 << 20), (files, "RESERVE_BYTES", 0)):
+                               (making, "SMALL_BYTES", seed % 2 << 20), (files, "RESERVE_BYTES", 0),
+                               (copy, "LISTED_KEYS", 12), (keeper, "INDEXED_ROWS", 0), (keeper, "SEARCHES", seed % 4)):
         monkeypatch.setattr(owner, name, value)
     history, ways = History(tmp_path / "db", seed), Counter[bool]()
     scan, execute = CopyReading.scan, DuckConnection.execute
@@ -198,6 +199,7 @@ def test_dashboards_beside_writers(db: phantomdb.Database, monkeypatch: pytest.M
     """Transfers keep the sum, so a query that mixed two moments would show it."""
     monkeypatch.setattr(keeper, "FEW_CHANGES", ROWS)
     monkeypatch.setattr(keeper, "PENDING_CHANGES", 200)
+    monkeypatch.setattr(keeper, "INDEXED_ROWS", 0)
     is_over, failures = threading.Event(), list[BaseException]()
 
     def transfer(seed: int) -> None:

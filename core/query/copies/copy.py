@@ -2,6 +2,7 @@
 
     fill            all rows of a snapshot
     bring_forward   DELETE the changed rows, INSERT those that still exist; then it stands at the later timestamp
+    set_index       an index on the rows' identities spares each DELETE its scan
     save            DuckDB's checkpoint, then the description
 
 A copy has no log, since it can be made again. After any failure it is discarded.
@@ -27,7 +28,8 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.layout import TableLayout
 
 STEP_KEYS = 50_000                   # changed rows that are in memory at a time
-LISTED_KEYS = 4                      # up to so many stand in the text of a DELETE, which saves a join
+LISTED_KEYS = 500                    # up to so many stand in the text of a DELETE, where the index can serve them
+PRUNED_KEYS = 2                      # zone maps find so few rows about as fast as an index
 
 
 class ColumnCopy:
@@ -36,7 +38,7 @@ class ColumnCopy:
     def __init__(self, description: Description, path: str | None, folder: CopyFolder | None) -> None:
         """`path`: of its file; None: it is in memory. `folder`: where it outlives the process, if it does."""
         (self.name, self.table, self.primary_key, self.secret, self.timestamp, self.row_count, self.dead_count,
-         self.columns) = description
+         self.is_indexed, self.columns) = description
         self.path, self.folder = path, folder
         self.alias = f"copy_{self.name.replace('-', '_')}"
         self.relation = f"{self.alias}.{self.alias}"         # a file of another copy has no such table
@@ -51,6 +53,7 @@ class ColumnCopy:
         self.blocking_readers: set[object] = set()
         self.is_contended = False
         self.served_count = 0
+        self.search_count = 0                                # of DELETEs that an index would have made faster
 
     @property
     def is_writable(self) -> bool:
@@ -105,9 +108,7 @@ class ColumnCopy:
                       ) -> None:
         """`keys`: all that changed up to the snapshot. Columns that the table has lost, or that a new value does not
         fit, leave the copy."""
-        if self.saved_timestamp is not None and self.folder is not None:
-            self.folder.withdraw(self.name)
-            self.saved_timestamp = None
+        self._withdraw()
         self.version += 1
         self.columns = {key: column for key, column in self.columns.items() if is_current(layout.table, key)}
         for start in range(0, len(keys), STEP_KEYS):
@@ -119,7 +120,21 @@ class ColumnCopy:
                 connection.execute(f"INSERT INTO {self.relation} BY NAME SELECT * FROM {connection.put(0, rows)}")
             self.row_count += rows.num_rows - deleted
             self.dead_count += deleted
+            self.search_count += deleted > PRUNED_KEYS and len(step) <= LISTED_KEYS
         self.timestamp = snapshot.timestamp
+
+    def set_index(self, connection: DuckConnection, *, is_wanted: bool) -> None:
+        self._withdraw()
+        self.attach(connection)
+        connection.execute(f"CREATE INDEX by_low ON {self.relation} (low)" if is_wanted else
+                           f"DROP INDEX {self.alias}.by_low")
+        self.is_indexed = is_wanted
+
+    def _withdraw(self) -> None:
+        """Call it before the file changes."""
+        if self.saved_timestamp is not None and self.folder is not None:
+            self.folder.withdraw(self.name)
+            self.saved_timestamp = None
 
     def _fitting(self, layout: TableLayout, keys: Sequence[bytes], records: Sequence[bytes | None]) -> pa.Table:
         while True:
@@ -130,15 +145,15 @@ class ColumnCopy:
 
     def _delete(self, connection: DuckConnection, rows: pa.Table) -> int:
         highs, lows = (rows.column(name) for name in IDENTITY)
-        if rows.num_rows <= LISTED_KEYS:
-            return sum(connection.count(f"DELETE FROM {self.relation} WHERE low = {low} AND high = {high}")
-                       for high, low in zip(highs.to_pylist(), lows.to_pylist(), strict=True))
-        gone = connection.put(0, rows.select(IDENTITY))
-        if len(distinct := highs.unique()) == 1:             # short keys; a join on one integer is much faster
-            return connection.count(f"DELETE FROM {self.relation} WHERE high = {distinct[0].as_py()} "
-                                    f"AND low IN (SELECT low FROM {gone})")
-        return connection.count(f"DELETE FROM {self.relation} AS kept WHERE EXISTS (SELECT 1 FROM {gone} AS gone "
-                                "WHERE gone.low = kept.low AND gone.high = kept.high)")
+        distinct = highs.unique()
+        tests = [f"low IN ({', '.join(map(str, lows.to_pylist()))})"] if rows.num_rows <= LISTED_KEYS else []
+        if len(distinct) == 1:                               # short keys; a join on one integer is much faster
+            tests = tests or [f"low IN (SELECT low FROM {connection.put(0, rows.select(IDENTITY))})"]
+            tests.append(f"high = {distinct[0].as_py()}")
+        else:
+            tests.append(f"EXISTS (SELECT 1 FROM {connection.put(0, rows.select(IDENTITY))} AS gone "
+                         "WHERE gone.low = kept.low AND gone.high = kept.high)")
+        return connection.count(f"DELETE FROM {self.relation} AS kept WHERE {' AND '.join(tests)}")
 
     def checkpoint(self, connection: DuckConnection) -> None:
         connection.execute(f"CHECKPOINT {self.alias}")
@@ -147,7 +162,7 @@ class ColumnCopy:
         """Call it when the file is on disk, and so are the commits in it."""
         assert self.folder is not None
         self.folder.describe(Description(self.name, self.table, self.primary_key, self.secret, self.timestamp,
-                                         self.row_count, self.dead_count, self.columns))
+                                         self.row_count, self.dead_count, self.is_indexed, self.columns))
         self.saved_timestamp = self.timestamp
 
     def columns_for(self, layout: TableLayout, keys: Sequence[ColumnKey]) -> dict[ColumnKey, CopiedColumn] | None:
