@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
     Read = Callable[[Sequence[str]], Iterator[pa.RecordBatch]]
 
+COLUMN_BUFFER_BYTES = 64 << 10           # of Parquet; by default Arrow reads the whole file into memory first
 _PANDAS_INDEX = re.compile(r"__index_level_\d+__")
 
 
@@ -103,7 +104,7 @@ def _opened(file: IO[bytes], kind: str
     from pyarrow import parquet
     try:
         if kind == "parquet":
-            source = parquet.ParquetFile(file)
+            source = parquet.ParquetFile(file, pre_buffer=False, buffer_size=COLUMN_BUFFER_BYTES)
             return _with_range(source.schema_arrow,
                                lambda names: source.iter_batches(BATCH_ROWS, columns=list(names)))
         if file.read(6) == b"ARROW1":                        # with an index at its end
