@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.layout import TableLayout
 
 IDENTITY = ("high", "low")
+ROW_GROUP = 122_880                  # DuckDB writes batches of this size at once; it gathers smaller ones in memory
 NARROW_BYTES = 24                    # a column whose values are larger on average is copied only when a query reads it
 UNASKED_COLUMNS = 64                 # at most so many are copied before a query reads them
 _OF_ANY_SIZE = frozenset({Kind.TEXT, Kind.BYTES, Kind.JSON, Kind.ANY, Kind.ARRAY})
@@ -129,7 +130,8 @@ class ColumnReader:
 
     def _reader(self, rows: Scan | list[tuple[bytes, bytes]]) -> ArrowReader:
         layout = self._layout
-        return ArrowReader(rows, ID_BYTES, layout.keys.codec, layout.record_codec, self._columns, secret=self._secret)
+        size = min(len(rows) + 1, ROW_GROUP) if isinstance(rows, list) else ROW_GROUP    # a batch reserves its memory
+        return ArrowReader(rows, ID_BYTES, layout.keys.codec, layout.record_codec, self._columns, size, self._secret)
 
 
 def identities(layout: TableLayout, keys: Sequence[bytes], secret: bytes) -> pa.Table:

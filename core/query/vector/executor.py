@@ -268,6 +268,7 @@ class VectorExecutor:
             "autoinstall_known_extensions": False, "autoload_known_extensions": False,
             "allow_community_extensions": False, "python_enable_replacements": False,
             "temp_directory": self._temporary_folder or "",
+            "write_buffer_row_group_count": 1,               # of a new copy, that each thread keeps uncompressed
         }
         if self._temporary_folder:
             config["max_temp_directory_size"] = f"{max(self._temporary_bytes // MIBIBYTE, 1)}MiB"
