@@ -6,6 +6,8 @@ import io
 import json
 import math
 import os
+import random
+import tracemalloc
 from collections.abc import Iterator
 from decimal import Decimal
 from pathlib import Path
@@ -14,15 +16,16 @@ from uuid import UUID
 
 import polars
 import pyarrow as pa
+import pyarrow.parquet
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.core.errors import FileMissing, RetryableConflict, StorageError
+from phantomdb.core.errors import DiskFull, FileMissing, RetryableConflict, StorageError
 from phantomdb.core.query import errors as e
 from phantomdb.core.query.transfer import load as loading
-from phantomdb.core.query.transfer import files
+from phantomdb.core.query.transfer import columnar_files, files
 from phantomdb.core.query.transfer.runs import SortedRuns
 
 
@@ -498,6 +501,28 @@ def test_runs_come_out_in_order(pairs: list[list[tuple[bytes, bytes]]], limit: i
         found = list(runs)
     assert sorted(found) == sorted(pair for some in pairs for pair in some)
     assert [key for key, _ in found] == sorted(key for key, _ in found)
+
+
+def test_a_load_whose_sort_finds_no_room(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(loading, "SORT_BYTES", 1)
+    monkeypatch.setattr("tempfile.TemporaryFile", lambda **_: open("/dev/full", "w+b"))  # noqa: SIM115
+    with pytest.raises(DiskFull, match="temporary_folder"):
+        database.load("t", pa.table({"a": range(loading.FEW_ROWS + 1)}))
+    assert database.sql("SELECT count(*) FROM t").fetchall() == [(0,)]
+
+
+@pytest.mark.parametrize("group_rows", [100_000, 2_000_000])
+def test_a_parquet_file_is_not_read_into_memory_as_a_whole(tmp_path: Path, group_rows: int) -> None:
+    path, numbers = tmp_path / "t.parquet", pa.py_buffer(random.Random(1).randbytes(16_000_000))
+    pa.parquet.write_table(pa.table({"a": pa.Array.from_buffers(pa.int64(), 2_000_000, [None, numbers])}), path,
+                           group_rows, use_dictionary=False)
+    tracemalloc.start()                                      # Arrow reads a Python file into Python's bytes
+    try:
+        count = sum(batch.row_count for batch in columnar_files.batches(str(path), "parquet", ["a"], True)[1])
+        peak = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert count == 2_000_000 and peak < path.stat().st_size / 2
 
 
 # -------------------------------------------------------------------- streams, Arrow files

@@ -5,6 +5,8 @@ do not overlap, as from a file that is already sorted, are simply read in turn.
 """
 from __future__ import annotations
 
+import contextlib
+import errno
 import heapq
 import tempfile
 from collections.abc import Iterable, Iterator, Sequence
@@ -13,6 +15,7 @@ from types import TracebackType
 from typing import IO
 
 from phantomdb.core._ext.rows.packed_pairs import PackedPairs, UnpackedPairs
+from phantomdb.core.errors import DiskFull, StorageError
 
 Pair = tuple[bytes, bytes]
 CHUNK_BYTES = 256 << 10                  # of each run are in memory while they are merged
@@ -34,9 +37,18 @@ class SortedRuns:
         self.spill()
 
     def spill(self) -> None:
-        """Writes a run if memory is full."""
+        """Writes a run if memory is full. DiskFull, StorageError."""
         if self.pairs.size <= self._limit_bytes:
             return
+        try:
+            self._write_run()
+        except OSError as error:
+            kind = DiskFull if error.errno in (errno.ENOSPC, errno.EDQUOT) else StorageError
+            raise kind("a load sorts its rows in a temporary file, which could not be written; the option "
+                       "temporary_folder chooses another place", path=self._folder or tempfile.tempdir,
+                       errno=error.errno) from None
+
+    def _write_run(self) -> None:
         if self._file is None:
             self._file = tempfile.TemporaryFile(dir=self._folder, prefix="phantomdb-")  # noqa: SIM115  (close() does)
         self._edges.append(self.pairs.sort())
@@ -44,6 +56,7 @@ class SortedRuns:
         for data in self._in_memory():
             chunks.append((self._file.tell(), len(data)))
             self._file.write(data)
+        self._file.flush()
         self._runs.append(chunks)
         self.pairs.clear()
 
@@ -70,7 +83,8 @@ class SortedRuns:
     def close(self) -> None:
         self.pairs = PackedPairs()
         if self._file is not None:
-            self._file.close()
+            with contextlib.suppress(OSError):               # it repeats a write that has failed
+                self._file.close()
 
     def __enter__(self) -> SortedRuns:
         return self
