@@ -6,6 +6,7 @@ import datetime
 import random
 import threading
 from collections import Counter
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -16,8 +17,9 @@ from spread_everything import spread_everything
 
 import phantomdb
 from phantomdb.core.errors import PhantomError, RetryableConflict, SnapshotTooOld
-from phantomdb.core.query.copies import changes, copy, files, keeper, making
+from phantomdb.core.query.copies import changes, copy, files, keeper, lookups, making
 from phantomdb.core.query.copies.reading import CopyReading
+from phantomdb.core.query.rows import lookups as row_lookups
 from phantomdb.core.query.transfer import load
 from phantomdb.core.query.vector.connections import DuckConnection
 from phantomdb.core.tables.rows import RowTransaction
@@ -29,6 +31,8 @@ TABLE = "CREATE TABLE h (id int, tag text, a int, x numeric, at timestamptz{})"
 PRIMARY_KEYS = (", PRIMARY KEY (id)", ", PRIMARY KEY (tag, id)", "")
 QUERIES = ("SELECT * FROM h", "SELECT count(*) FROM h", "SELECT a % 3, count(*), sum(x) FROM h GROUP BY 1",
            "SELECT l.id, r.a FROM h l JOIN h r ON l.a = r.id", "SELECT id, a FROM h WHERE a > 40")
+LOOKUPS = ("SELECT * FROM h WHERE a = {n}", "SELECT id FROM h WHERE a = 1 AND id <> {n}",
+           "SELECT id FROM h WHERE a >= {n}", "SELECT id, a FROM h WHERE tag = repeat('t', {n} % 30) AND a < 100")
 DEFINITIONS = ("TRUNCATE h", "ALTER TABLE h ADD COLUMN more int DEFAULT {n}", "ALTER TABLE h DROP COLUMN more",
                "ALTER TABLE h ALTER COLUMN a TYPE bigint USING a + 1", "ALTER TABLE h ALTER COLUMN a TYPE int",
                "CREATE INDEX h_at ON h (at) WITH (expire_after = '1 hour')", "DROP INDEX h_at")
@@ -101,11 +105,14 @@ class History:
         columns = zip(*map(self.row, range(KEYS)), strict=True)
         self.db.load("h", pa.table(dict(zip(("id", "tag", "a", "x", "at"), columns, strict=True))))
 
-    def compare(self) -> None:
-        sql, text = self.random.choice(self.sessions), self.random.choice(QUERIES)
+    def look_up(self) -> None:
+        self.compare([text.format(n=self.random.randrange(KEYS)) for text in LOOKUPS], None)
+
+    def compare(self, texts: Sequence[str] = QUERIES, tried: str | None = "vector") -> None:
+        sql, text = self.random.choice(self.sessions), self.random.choice(texts)
         print(self.sessions.index(sql), text)
         answers = []
-        for executor in ("vector", "row"):
+        for executor in (tried, "row"):
             sql.session.only_executor = executor
             answers.append(Counter(sql.execute(text).fetchall()))
         sql.session.only_executor = None
@@ -150,28 +157,32 @@ class History:
     def run(self, length: int) -> None:
         weights = {self.write: 30, self.compare: 30, self.control: 12, self.define: 3, self.load: 1, self.look_back: 4,
                    self.pass_time: 3, self.tend: 5, self.contend: 1, self.compact: 1, self.reopen: 1,
-                   self.break_a_step: 1}
+                   self.break_a_step: 1, self.look_up: 20}
         for step in self.random.choices(list(weights), list(weights.values()), k=length):
             print(step.__name__, end=': ')                   # shown if it fails
             step()
 
 
-@pytest.mark.usefixtures("eager")
-@pytest.mark.parametrize("seed", [*range(6), *(pytest.param(seed, marks=pytest.mark.long) for seed in range(6, 100))])
-def test_any_history_gives_the_answers_of_the_row_executor(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-                                                           ) -> None:
+def checked_history(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
+    """Returns how often each way was taken."""
     for owner, name, value in ((keeper, "FEW_CHANGES", 100), (keeper, "PENDING_CHANGES", 30), (copy, "STEP_KEYS", 25),
                                (keeper, "UNUSED_CHANGES", -70), (changes, "KEPT_CHANGES", 20), (load, "FEW_ROWS", 0),
                                (making, "SMALL_BYTES", seed % 2 << 20), (files, "RESERVE_BYTES", 0),
-                               (copy, "LISTED_KEYS", 12), (keeper, "INDEXED_ROWS", 0), (keeper, "SEARCHES", seed % 4)):
+                               (copy, "LISTED_KEYS", 12), (keeper, "INDEXED_ROWS", 0), (keeper, "SEARCHES", seed % 4),
+                               (lookups, "MOST_CHANGED", 20), (row_lookups, "FEWEST_ROWS", 0),
+                               (row_lookups, "START_COST", 0), (row_lookups, "MATCH_COST", 1)):
         monkeypatch.setattr(owner, name, value)
-    history, ways = History(tmp_path / "db", seed), Counter[bool]()
-    scan, execute = CopyReading.scan, DuckConnection.execute
+    history, ways = History(tmp_path / "db", seed), Counter[str]()
+    scan, execute, row_keys = CopyReading.scan, DuckConnection.execute, lookups.row_keys
 
     def counted(*arguments: Any) -> Any:
         if (stored := scan(*arguments)) is not None:
-            ways[stored.hidden is not None] += 1
+            ways["copy"] += 1
         return stored
+
+    def looked_up(*arguments: Any) -> Any:
+        ways["lookup"] += (keys := row_keys(*arguments)) is not None
+        return keys
 
     def failing(connection: DuckConnection, text: str) -> Any:
         history.steps_to_failure -= text != "ROLLBACK"
@@ -180,19 +191,29 @@ def test_any_history_gives_the_answers_of_the_row_executor(seed: int, tmp_path: 
         return execute(connection, text)
 
     monkeypatch.setattr(CopyReading, "scan", counted)
+    monkeypatch.setattr(lookups, "row_keys", looked_up)
     monkeypatch.setattr(DuckConnection, "execute", failing)
     try:
-        history.run(300)
+        history.run(360)
     finally:
         history.db.close()
-    assert ways[False] + ways[True] > 30
+    return ways
+
+
+@pytest.mark.usefixtures("eager")
+@pytest.mark.parametrize("seed", [*range(6), *(pytest.param(seed, marks=pytest.mark.long) for seed in range(6, 100))])
+def test_any_history_gives_the_answers_of_the_row_executor(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+                                                           ) -> None:
+    ways = checked_history(seed, tmp_path, monkeypatch)
+    assert ways["copy"] > 30
+    assert ways["lookup"] or seed >= 6                       # a history in which rows expire from the start has none
 
 
 @pytest.mark.usefixtures("eager")
 @pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 20))])
 def test_the_same_for_a_spread_table(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     spread_everything(monkeypatch)
-    test_any_history_gives_the_answers_of_the_row_executor(seed, tmp_path, monkeypatch)
+    assert checked_history(seed, tmp_path, monkeypatch)["copy"] > 30
 
 
 def test_dashboards_beside_writers(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:

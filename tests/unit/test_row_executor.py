@@ -192,7 +192,7 @@ def test_plans_follow_the_tables(shop: SqlSession) -> None:
         for _ in range(3):
             assert sql.execute(query, (3,)).fetchall() == [(3,)] and "Executor: rows" in explained(sql, query, (3,))
         sql.execute_many("INSERT INTO t VALUES (?, ?)", [(i, i) for i in range(6, 20_000)])
-        assert "Executor: vector" in explained(sql, query, (3,))
+        assert "by the values of b in memory" in explained(sql, query, (3,))
         assert sql.execute(query, (3,)).fetchall() == [(3,)]
         sql.execute("CREATE INDEX t_b ON t (b)")
         assert "index t_b of t" in explained(sql, query, (3,))

@@ -15,6 +15,7 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.query.copies.columns import (
     IDENTITY, ColumnKey, ColumnReader, CopiedColumn, Unfit, identities, is_current,
 )
@@ -30,6 +31,19 @@ if TYPE_CHECKING:
 STEP_KEYS = 50_000                   # changed rows that are in memory at a time
 LISTED_KEYS = 500                    # up to so many stand in the text of a DELETE, where the index can serve them
 PRUNED_KEYS = 2                      # zone maps find so few rows about as fast as an index
+
+
+@dataclass(slots=True)
+class LookupColumn:
+    """The values of a column with the keys of their rows, for lookups.py. `values` is None if they cannot be kept."""
+
+    timestamp: int
+    values: pa.Table | None
+    use_count: int = 0
+
+    @property
+    def size(self) -> int:
+        return 0 if self.values is None else self.values.nbytes
 
 
 class ColumnCopy:
@@ -53,6 +67,7 @@ class ColumnCopy:
         self.blocking_readers: set[object] = set()
         self.is_contended = False
         self.served_count = 0
+        self.lookup_columns: dict[ColumnKey, LookupColumn] = {}          # replaced without the lock, never changed
         self.search_count = 0                                # of DELETEs that an index would have made faster
 
     @property

@@ -70,12 +70,12 @@ class ColumnCopies:
     """Thread safe. A copy's lock is taken before `_mutex`."""
 
     def __init__(self, engine: Host) -> None:
-        self._engine, self._store = engine, engine.store
-        options = self._store.options
+        self._engine, self.store = engine, engine.store
+        options = self.store.options
         self.is_allowed = options.column_cache_bytes > 0 and options.query_memory_bytes >= LEAST_MEMORY_BYTES
-        self.changes = ChangedKeys(self._store)
-        self._rows = KeySpace(self._store.engine, ROWS_PREFIX)
-        self._folder = files.CopyFolder(self._store) if options.file_system is None else None
+        self.changes = ChangedKeys(self.store)
+        self._rows = KeySpace(self.store.engine, ROWS_PREFIX)
+        self._folder = files.CopyFolder(self.store) if options.file_system is None else None
         self._mutex = threading.Lock()
         self._making_lock = threading.Lock()                 # one copy is made at a time
         self._copies: dict[int, ColumnCopy] = {}
@@ -90,7 +90,7 @@ class ColumnCopies:
 
     def _adopt(self, folder: files.CopyFolder) -> None:
         for description in folder.descriptions():
-            if description.table in self._copies or not self._store.options.column_cache_bytes:
+            if description.table in self._copies or not self.store.options.column_cache_bytes:
                 folder.remove(description.name)
                 continue
             copy = self._copies[description.table] = ColumnCopy(description, folder.file(description.name), folder)
@@ -214,7 +214,7 @@ class ColumnCopies:
     def _save(self, copy: ColumnCopy, connection: DuckConnection) -> None:
         copy.checkpoint(connection)
         if copy.folder is not None:
-            self._store.sync()           # a power loss must not take commits from the rows that stay in the copy
+            self.store.sync()           # a power loss must not take commits from the rows that stay in the copy
             copy.describe()
 
     @contextlib.contextmanager
@@ -230,7 +230,7 @@ class ColumnCopies:
     def fail(self, copy: ColumnCopy, error: BaseException) -> None:
         self._note(error)
         # A copy whose use closing has interrupted is as good as its description says.
-        is_closing = self._store.is_closed or self._stopped.is_set()
+        is_closing = self.store.is_closed or self._stopped.is_set()
         self.discard(copy, keeps_files=is_closing and copy.saved_timestamp is not None)
 
     def discard(self, copy: ColumnCopy, *, keeps_files: bool = False) -> None:
@@ -268,7 +268,7 @@ class ColumnCopies:
 
     def _run(self) -> None:
         saved_at = time.monotonic()
-        while not self._stopped.wait(TICK_S) and not self._store.is_closed:
+        while not self._stopped.wait(TICK_S) and not self.store.is_closed:
             saves = time.monotonic() - saved_at >= SAVE_S
             try:
                 self.tend(saves=saves)
@@ -327,7 +327,7 @@ class ColumnCopies:
         """A copy whose rows keep changing here and there has an index, as long as memory has room for it."""
         is_wanted = copy.is_indexed or (copy.search_count >= SEARCHES and copy.row_count >= INDEXED_ROWS)
         rows = sum(other.row_count for other in self.all() if other.is_indexed or other is copy)
-        is_wanted &= rows * INDEX_ROW_BYTES <= self._store.options.query_memory_bytes * INDEX_SHARE
+        is_wanted &= rows * INDEX_ROW_BYTES <= self.store.options.query_memory_bytes * INDEX_SHARE
         if is_wanted != copy.is_indexed:
             copy.search_count = 0
             with self.guarded(copy), self._work() as connection:
@@ -366,7 +366,7 @@ class ColumnCopies:
             for copy in self.all():
                 with copy.lock:
                     if copy.is_attached and copy.folder is not None and not copy.is_discarded:
-                        self.catch_up(copy, self._store.engine.visible_timestamp)    # the log is about to go
+                        self.catch_up(copy, self.store.engine.visible_timestamp)    # the log is about to go
             self.tend(saves=True)
         self.changes.close()
 

@@ -5,6 +5,7 @@
     WHERE day >= ? ...          RangeRead                       a range of the primary key or an index
     WHERE id IN (1, 2)          NestedLoop(EachValue, ...)      one of these for each value
     WHERE a = 1 OR b = 2        DistinctRows(AppendRows)        one of these for each condition, without duplicates
+    WHERE name = ?              KeyedRead                       no index: see lookups.py
     SELECT day, id ...          RangeRead                       the entries of an index alone, if they have all columns
 """
 from __future__ import annotations
@@ -28,6 +29,7 @@ from phantomdb.core.query.planning.barriers import is_leakproof
 from phantomdb.core.query.planning.facts import ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.planning.optimizer import branches, conjuncts
 from phantomdb.core.query.rows.ahead import MOST_ROWS
+from phantomdb.core.query.rows.lookups import lookup
 from phantomdb.core.query.rows.parts import (
     ROW_COST, SORT_COST, Assembly, Detail, PhysicalNode, Preference, Preparer, RowOrder,
 )
@@ -54,10 +56,18 @@ def scan(preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expressi
     """The cheapest scan. NotForRows: see past.py."""
     if node.as_of is not None:
         from phantomdb.core.query.rows import past
-        return past.scan(preparer, node, conditions, lambda present, own: scan(preparer, present, own, wanted))
+        return past.scan(preparer, node, conditions,
+                         lambda present, own: _cheapest(_Scan(preparer, present, own, wanted), wanted))
     table_scan = _Scan(preparer, node, conditions, wanted)
+    physical = _cheapest(table_scan, wanted)
+    if conditions and table_scan.access.is_everything and table_scan.trips is None:
+        return lookup(preparer, node, conditions, physical) or physical
+    return physical
+
+
+def _cheapest(table_scan: _Scan, wanted: Preference | None) -> PhysicalNode:
     physical = table_scan.physical()
-    for condition in conditions:
+    for condition in table_scan.conditions:
         if condition.__class__ is plan.Call and condition.name == "or" and not facts(condition).traits & VOLATILE:
             physical = _by_branches(table_scan, condition, physical, wanted) or physical
     return physical
