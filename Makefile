@@ -50,7 +50,8 @@ unexport PYTHONPATH PYTHONHOME PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 .PHONY: help build extensions build-tested demo serve cluster test test-fast test-long test-long-sample test-debug \
-        test-shortcuts test-spread test-address test-lowest test-newest lint bench docs wheel debug lock upgrade clean distclean
+        test-shortcuts test-spread test-address test-lowest test-newest engines lint bench docs wheel \
+        debug lock upgrade clean distclean
 
 help:
 	@sed -n '3,15s/^# *//p' Makefile
@@ -125,7 +126,7 @@ test-spread: build-tested
 	@echo "== tests, a sample with every table spread"
 	@$(BIN)/pytest -q --spread -n logical --dist worksteal $(SPREAD_SAMPLE)
 
-test-long: lint test-shortcuts test-debug test-address test-newest
+test-long: lint engines test-shortcuts test-debug test-address test-newest
 	@echo "== tests, with every table spread"
 	@$(BIN)/pytest -q --spread -n logical --dist worksteal $(SPREAD_TESTS)
 	@if $(BIN)/python -c 'import sys; sys.exit(sys.version_info >= (3, 13))'; then $(MAKE) test-lowest; fi
@@ -168,6 +169,16 @@ test-lowest test-newest: test-%: build
 	@build/$*/bin/python -m pip --disable-pip-version-check install -q $(CONSTRAINTS) build/$*/*.whl $(RANGE_TOOLS)
 	@build/$*/bin/python -m pytest -q -W default $(PARALLEL) $(RANGE_TESTS)
 
+# Spark with its JVM, and Ray: too large for every test run. pyspark would overwrite the files of pyspark-client.
+build/engines/.installed: $(LOCK) | build-tested
+	@echo "== pyspark and Ray"
+	@rm -rf build/engines
+	@$(INSTALL) --target build/engines/pyspark pyspark
+	@$(INSTALL) --target build/engines/ray ray
+	@touch $@
+
+engines: build/engines/.installed
+
 $(VENV)/.bench $(VENV)/.docs $(VENV)/.wheel: $(VENV)/.%: pyproject.toml $(LOCK) $(VENV)/.installed
 	@echo "== what make $* needs"
 	@$(INSTALL) --no-build-isolation -e '.[$*]'
@@ -199,7 +210,7 @@ COMPILE = UV_CUSTOM_COMPILE_COMMAND="make lock" $(BIN)/uv pip compile -q --unive
 lock upgrade: | $(VENV)/.environment
 	@$(PIP) install -q uv
 	@$(COMPILE) $(if $(filter upgrade,$@),--upgrade) --extra test --extra demo --extra bench \
-	  --extra docs --extra wheel pyproject.toml -o $(LOCK) >/dev/null
+	  --extra docs --extra engines --extra wheel pyproject.toml -o $(LOCK) >/dev/null
 	@mkdir -p build; rm -f build/lowest.txt          # else its versions would stay
 	@$(COMPILE) --no-deps --resolution lowest-direct pyproject.toml -o build/lowest.txt >/dev/null
 	@printf '%s\n' $(RANGE_TOOLS) | $(COMPILE) $(if $(filter upgrade,$@),--upgrade) -c build/lowest.txt pyproject.toml - \

@@ -32,6 +32,7 @@ class Location(Struct, frozen=True):
     version: int = 1
     format: int = 1                      # the newest format that it reads: members.py
     zone: str = ""                       # nodes of one zone may fail together
+    flight: str = ""                     # the URL of Flight SQL, if it is offered
 
 
 class Identity(Struct):
@@ -73,19 +74,20 @@ class Identity(Struct):
         before = dict(self.locations)
         for location in msgspec.msgpack.decode(data, type=list[Location]):
             known = self.locations.get(location.replica)
-            # A node of an older release passes a location on without its zone.
+            # A node of an older release passes a location on without the fields that it does not know.
             if location.replica != self.replica and (
-                    known is None or (known.version, known.zone) < (location.version, location.zone)):
+                    known is None or (known.version, known.zone, known.flight) < (
+                        location.version, location.zone, location.flight)):
                 self.locations[location.replica] = location
         return self.locations != before
 
-    def move(self, peer: str, client: str, http: str, zone: str | None = None) -> Location:
+    def move(self, peer: str, client: str, http: str, zone: str | None = None, flight: str = "") -> Location:
         """Set this node's own addresses. With None its zone stays."""
         known = self.locations.get(self.replica)
         version = 1 if known is None else known.version
         if zone is None:
             zone = "" if known is None else known.zone
-        own = Location(self.replica, self.owner, peer, client, http, version, members.FORMAT, zone)
+        own = Location(self.replica, self.owner, peer, client, http, version, members.FORMAT, zone, flight)
         if known not in (None, own):
             own = msgspec.structs.replace(own, version=version + 1)
         self.locations[self.replica] = own

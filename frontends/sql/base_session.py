@@ -76,9 +76,11 @@ class BaseSqlSession(ABC):
     def call_procedure(self, procedure: Function, arguments: Sequence[Any]) -> Sequence[Any]:
         """Runs a procedure; returns the values of its outputs."""
 
-    def stream(self, statement: str | parse.Statement, use: Callable[[RowStream], T], parameters: Parameters = ()) -> T:
-        """Runs one statement and calls `use` with its rows, which may be more than memory holds.
-        FeatureNotSupported: it gives no rows. Raises the errors of the statement, and those of `use`."""
+    def stream(self, statement: str | parse.Statement, use: Callable[[RowStream], T], parameters: Parameters = (),
+               rewrite: Callable[[plan.Query], plan.Query] | None = None) -> T:
+        """Runs one statement and calls `use` with its rows, which may be more than memory holds. `rewrite` may change
+        the plan of a query. FeatureNotSupported: it gives no rows. Raises the errors of the statement, and those of
+        `use`."""
         if isinstance(statement, str):
             statements = self._plans.statements(statement, parameters)
             if len(statements) != 1:
@@ -94,7 +96,8 @@ class BaseSqlSession(ABC):
                 self.session.engine.shortcuts.missed("sql_streamed")
                 values = parameter_values(bound.keys, parameters)
                 if isinstance(bound.statement, plan.Query) and bound.statement.locks is None:
-                    return self.session.stream(bound.statement, values, counted, bound.version)
+                    query = bound.statement if rewrite is None else rewrite(bound.statement)
+                    return self.session.stream(query, values, counted, bound.version)
                 result = self.session.execute(bound.statement, values, bound.tag, bound.used, bound.version)
                 return counted(_with_rows(result))
 

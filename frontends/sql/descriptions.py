@@ -44,11 +44,13 @@ class Description:
     scope: object = None
 
 
-def parameters_of(sql: BaseSqlSession, statement: Statement, declared: Sequence[Type | None]) -> tuple[Type, ...]:
+def parameters_of(sql: BaseSqlSession, statement: Statement, declared: Sequence[Type | None], *,
+                  takes_marks: bool = False) -> tuple[Type, ...]:
     """The types of $1, $2, ...; `declared` may have gaps, and be too short. IndeterminateDatatype: a number is neither
-    declared nor used. SyntaxFailure: the statement has ? or :name. Raises the errors of binding."""
+    declared nor used. SyntaxFailure: the statement has ? or :name, and not `takes_marks`. Raises the errors of
+    binding."""
     keys = statement.parameters if statement.kind != "PrepareStmt" else ()
-    if keys:
+    if keys and not takes_marks:
         data = statement.text.encode()
         numbers = {int(data[start + 1:stop] or b"0") - 1 for kind, start, stop in sql_text.tokens(statement.text)
                    if kind == sql_text.PARAMETER}

@@ -269,6 +269,9 @@ def serve(
     postgres_port: Annotated[int | None, typer.Option(
         metavar="PORT", help="A port for PostgreSQL's clients alone; the node port answers them, too.", min=0,
         max=65535, show_default=False, hidden=True)] = None,
+    flight_port: Annotated[int | None, typer.Option(
+        metavar="PORT", help="Serve Arrow Flight SQL, for Spark and ADBC.", min=0, max=65535,
+        show_default=False)] = None,
     peer_port: Annotated[int | None, typer.Option(
         metavar="PORT", help="For the other nodes of its cluster; default: the one after --node-port.", min=1,
         max=65535, show_default=False, hidden=True)] = None,
@@ -292,7 +295,7 @@ def serve(
     try:
         run(directory, host, port, limits, database, protocols=protocols, log_level=log_level, certificate=certificate,
             certificate_key=certificate_key, node_port=node_port, peer_port=peer_port, join=join,
-            started=lambda url: typer.echo(f"{directory} is served at {url}"))
+            flight_port=flight_port, started=lambda url: typer.echo(f"{directory} is served at {url}"))
     except SystemExit as end:                                # by SIGTERM
         if end.code:
             raise

@@ -7,7 +7,7 @@ from __future__ import annotations
 import gc
 import os
 from collections.abc import Callable, Mapping
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
 from phantomdb.core.errors import InvalidArgument, StorageError
@@ -34,13 +34,14 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
           database_options: Options | None = None, *, log_level: str = "info",
           certificate: Path | None = None, certificate_key: Path | None = None,
           protocols: Mapping[str, int | None] | None = None, node_port: int | None = None,
-          peer_port: int | None = None, join: str | None = None,
+          peer_port: int | None = None, join: str | None = None, flight_port: int | None = None,
           started: Callable[[str], None] | None = None) -> None:
     """Opens the database in `directory` and serves it until a signal comes. `port` 0 picks a free one. With a
     `certificate` and its key, both PEM files, it speaks TLS. `protocols` names the frontends whose protocols are
     offered too, with their ports (None: the default). `node_port` is for phantomdb.connect(), `peer_port` for the other
-    nodes of a cluster (None: the one after `node_port`). `join` lists node ports of a cluster to join. `started` is
-    called with each URL. Raises InvalidArgument, FeatureNotSupported, OSError and the errors of open()."""
+    nodes of a cluster (None: the one after `node_port`). `join` lists node ports of a cluster to join. `flight_port`
+    is for Arrow Flight SQL. `started` is called with each URL. Raises InvalidArgument, FeatureNotSupported, OSError and
+    the errors of open()."""
     keys_file = Path(options.keys_folder or directory, keys.FILE_NAME)
     if join is None:                                         # a joining node gets the cluster's keys
         require_keys(host, keys_file)
@@ -60,21 +61,29 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
         url_host = f"[{host}]" if ":" in host else host
         urls = {name: f"{scheme_of(name, has_tls=tls is not None)}://{url_host}:{one.getsockname()[1]}"
                 for name, one in {"http": listener, **others}.items()}
+        flight = None
+        if flight_port is not None:
+            from phantomdb.server.flight.port import FlightPort
+            flight = stack.enter_context(closing(FlightPort(host, flight_port, certificate, certificate_key)))
         addresses, number = Addresses("", "", urls["http"]), 0
         if node_listener is not None:
             number = node_listener.getsockname()[1]
             if peer_port is None:
                 peer_port = number + 1 if node_port else stack.enter_context(reserve(host)).getsockname()[1]
-            addresses = Addresses(f"{url_host}:{peer_port}", f"{url_host}:{number}", urls["http"], options.zone)
+            addresses = Addresses(f"{url_host}:{peer_port}", f"{url_host}:{number}", urls["http"], options.zone,
+                                  "" if flight is None else flight.url)
         home = stack.enter_context(Home(directory, database_options or Options(), addresses, keys_file.parent, join,
                                         certificate, lease_reads=options.lease_reads))
         require_keys(host, keys_file)
         secret = b""
-        if node_listener is not None:
+        if node_listener is not None or flight is not None:
             from phantomdb.server.node import gate
             secret = gate.secret_of(keys_file.with_name(gate.SECRET_FILE))
+        if node_listener is not None:
             urls["phantomdb"] = (f"phantomdb://{url_host}:{number}" if is_loopback(host) else
                                  f"phantomdb://KEY@{url_host}:{number}?server={gate.public_of(secret)}")
+        if flight is not None:
+            urls["flight"] = flight.url
         if started is not None:
             for url in urls.values():
                 started(url)
@@ -100,6 +109,8 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
                     life.callback(node.close)
                 if listeners and listeners[-1] is not node_listener:
                     life.enter_context(removed_at_end(socket_path))
+                if flight is not None:
+                    life.enter_context(flight.serving(database, admission, secret, home))
                 # Duplicates, because the application closes its sockets at the end.
                 copies = {name: life.enter_context(one.dup()) for name, one in others.items()}
                 app = application(database, None, copies, tls, home, admission)

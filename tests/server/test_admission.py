@@ -6,7 +6,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from protocols import CLIENTS, CLOSED, Client, Http, Lines, Mongo, Node, Postgres, Server, WebSocket, code_of
+from protocols import CLIENTS, CLOSED, Client, Flight, Http, Lines, Mongo, Node, Postgres, Server, WebSocket, code_of
 from waiting import PATIENCE_S, until
 
 import phantomdb
@@ -152,7 +152,18 @@ def test_time_limit(serve: Serve, kind: type[Client]) -> None:
     assert count(server, "slow") == 0
 
 
-@each_protocol
+def test_each_call_of_flight_is_a_connection(serve: Serve, pool: ThreadPoolExecutor) -> None:
+    server = serve(connections_max=2)
+    client, other = server.client(Flight), server.client(Flight, "admin")
+    for _ in range(2):
+        pool.submit(code_of, client.insert, "slow")
+    until(lambda: server.figure("requests_running") == 2)
+    assert code_of(other.read) == "overloaded"
+    keys.remove(server.folder, "writer")
+    until(lambda: code_of(other.read) == "ok")
+
+
+@pytest.mark.parametrize("kind", [kind for kind in CLIENTS if kind is not Flight], ids=lambda kind: kind.protocol)
 def test_connections(serve: Serve, kind: type[Client]) -> None:
     server = serve(connections_max=4)
     clients = []
@@ -244,7 +255,7 @@ def test_waiters_for_a_lock_leave_its_holder_a_turn(serve: Serve, kind: type[Cli
     assert [waiter.result(PATIENCE_S) for waiter in waiters] == ["ok"] * 5
 
 
-@pytest.mark.parametrize("kind", [Http, Node, Postgres, Lines], ids=lambda kind: kind.protocol)
+@pytest.mark.parametrize("kind", [Http, Node, Postgres, Lines, Flight], ids=lambda kind: kind.protocol)
 def test_a_full_queue_does_not_refuse_a_transaction(serve: Serve, kind: type[Client], pool: ThreadPoolExecutor) -> None:
     server = serve(threads=1, queue=0)
     client = server.client(kind)
@@ -304,7 +315,7 @@ def test_log_and_metrics(serve: Serve, kind: type[Client], caplog: pytest.LogCap
     for _ in range(3):
         client.read()
     assert code_of(client.insert, "item", "a secret") != "ok"
-    until(lambda: server.figure("requests_total", **labels) == before + 4)
+    until(lambda: server.figure("requests_total", **labels) == before + 3 * kind.requests_per_read + 1)
     assert server.figure("request_seconds_count", **({"route": "/sql"} if kind is Http else labels)) >= 4
     lines = [vars(record)["facts"] for record in caplog.records if hasattr(record, "facts")]
     own = [line for line in lines if line.get("protocol", "http") == kind.protocol and line["caller"] == "reader"]

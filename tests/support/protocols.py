@@ -8,7 +8,8 @@ import socket
 import threading
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -28,7 +29,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.session import Session
 from phantomdb.core.roles import Role
-from phantomdb.protocol import frames
+from phantomdb.protocol import flight_sql, frames
 from phantomdb.server import ServerOptions, application, keys
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.connections import http_config
@@ -79,6 +80,14 @@ class Server:
         stack.callback(setattr, web, "should_exit", True)
         self.url = f"http://127.0.0.1:{self.http[1]}"
 
+    @cached_property
+    def flight(self) -> str:
+        """The URL of Flight SQL, which starts with its first use."""
+        from phantomdb.server.flight.port import FlightPort
+        port = self._stack.enter_context(closing(FlightPort("127.0.0.1", 0)))
+        self._stack.enter_context(port.serving(self.db, self.admission, b"a secret of the tests"))
+        return str(port.url)
+
     def client(self, kind: type[Client], role: str = "writer", key: str | None = None) -> Any:
         client = kind(self, self.keys[role] if key is None else key)
         self._stack.callback(client.close)
@@ -104,6 +113,7 @@ class Client:
 
     protocol: str                        # as the log and the metrics name it
     has_transactions = True
+    requests_per_read = 1
 
     def __init__(self, server: Server, key: str) -> None:
         self._server, self._key = server, key
@@ -336,6 +346,75 @@ class Lines(_OnSocket):
             raise Refused(answer)
 
 
+class Flight(Client):
+    """`headers` go with each call."""
+
+    protocol, requests_per_read = "flight", 2
+
+    def __init__(self, server: Server, key: str) -> None:
+        from pyarrow import flight
+        super().__init__(server, key)
+        self.connection, self.transaction = flight.connect(server.flight), b""
+        self.headers = {"authorization": f"Bearer {key}"}
+
+    @contextmanager
+    def call(self) -> Iterator[Any]:
+        """The options of a call."""
+        from pyarrow import flight
+        try:
+            yield flight.FlightCallOptions(timeout=PATIENCE_S, headers=[
+                (name.encode(), value.encode()) for name, value in self.headers.items()])
+        except flight.FlightError as error:
+            raise Refused(json.loads(error.extra_info)["code"] if error.extra_info else CLOSED) from error
+
+    def log_in(self) -> None:
+        with self.call() as options:
+            self.connection.list_actions(options)
+
+    def info(self, name: str, **fields: object) -> Any:
+        with self.call() as options:
+            return self.connection.get_flight_info(self._descriptor(name, **fields), options)
+
+    def tickets(self, text: str) -> list[Any]:
+        info = self.info("CommandStatementQuery", query=text, transaction_id=self.transaction)
+        return [endpoint.ticket for endpoint in info.endpoints]
+
+    def rows(self, *tickets: Any) -> list[tuple[Any, ...]]:
+        with self.call() as options:
+            return [tuple(row.values()) for ticket in tickets
+                    for row in self.connection.do_get(ticket, options).read_all().to_pylist()]
+
+    def read(self) -> None:
+        self.rows(*self.tickets("SELECT name FROM item WHERE name = 'one'"))
+
+    @staticmethod
+    def _descriptor(name: str, **fields: object) -> Any:
+        from pyarrow import flight
+        return flight.FlightDescriptor.for_command(flight_sql.pack(name, **fields))
+
+    def sql(self, text: str) -> None:
+        import pyarrow as pa
+        descriptor = self._descriptor("CommandStatementUpdate", query=text, transaction_id=self.transaction)
+        with self.call() as options:
+            self.connection.do_put(descriptor, pa.schema([]), options)[0].close()
+
+    def act(self, name: str, **fields: object) -> list[Any]:
+        with self.call() as options:
+            results = self.connection.do_action((name, flight_sql.pack(f"Action{name}Request", **fields)), options)
+            return [flight_sql.unpack(result.body.to_pybytes())[1] for result in results]
+
+    def begin(self) -> None:
+        self.transaction = self.act("BeginTransaction")[0].transaction_id
+        self.read()
+
+    def commit(self) -> None:
+        transaction, self.transaction = self.transaction, b""
+        self.act("EndTransaction", transaction_id=transaction, action=flight_sql.COMMIT)
+
+    def close(self) -> None:
+        self.connection.close()
+
+
 class LinesFrontend:
     """A plug-in's protocol: the first line is a key, each further one SQL. The answer is "ok" or an error's code."""
 
@@ -372,4 +451,4 @@ class _LinesConnection:
         return "ok"
 
 
-CLIENTS = (Http, WebSocket, Node, Mongo, Postgres, Lines)
+CLIENTS = (Http, WebSocket, Node, Mongo, Postgres, Lines, Flight)

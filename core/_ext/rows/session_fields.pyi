@@ -39,6 +39,8 @@ class RowsFields:
     @property
     def now(self) -> datetime.datetime:
         """The time that decides which rows have expired; it is the same for the whole transaction."""
+    @now.setter
+    def now(self, moment: datetime.datetime) -> None: ...
     def fence_at(self, relations: frozenset[int], keys: tuple[bytes, ...], writes: bool) -> int:
         """RowTransaction.fence_all() for a caller that has the internal keys of the fences."""
     def skips_last_statement(self) -> bool:

@@ -50,6 +50,10 @@ cdef class RowsFields:
     def now(self):
         return self.time()
 
+    @now.setter
+    def now(self, moment):
+        self.started = moment
+
     cdef object time(self):
         if self.started is None:
             self.started = self.clock()

@@ -1,7 +1,7 @@
 """The one admission that the requests of every protocol pass: keys, limits, time-outs, log and counters.
 
     HTTP, WebSockets --> service.py ---------------.
-    node port, MongoDB's, plug-ins --> client.py --+--> Admission (admission.py)
+    node port, plug-ins, Flight --> client.py -----+--> Admission (admission.py)
                                                           authentication.py   who calls, and with which role
                                                           limits.py           what the options allow each protocol
                                                           turns.py            statements that run at a time

@@ -58,12 +58,13 @@ _TRANSFER, _CONTROL = Kind.TRANSFER, Kind.CONTROL            # members of enums 
 
 class Client:
     """Its methods are for the thread that runs its request, unless they say otherwise. `hang_up` is called from another
-    thread when its key is removed, and must end the connection and its request."""
+    thread when its key is removed, and must end the connection and its request. `is_one_request`: it lasts for one
+    request, so its login is no news."""
 
     def __init__(self, admission: Admission, limits: Limits, protocol: str, origin: Origin,
-                 hang_up: Callable[[], object]) -> None:
+                 hang_up: Callable[[], object], *, is_one_request: bool = False) -> None:
         self._admission, self.limits, self.protocol, self.origin = admission, limits, protocol, origin
-        self._hang_up = hang_up
+        self._hang_up, self._level = hang_up, logging.DEBUG if is_one_request else logging.INFO
         self.caller: Caller | None = None                    # None: it has not logged in
         self._mutex = threading.Lock()                       # guards the next three, which close() ends
         self._place: Place | None = None                     # among the connections
@@ -96,7 +97,7 @@ class Client:
         except Exception as error:
             self._log(logging.INFO, "login", status=described(error)["code"])
             raise
-        self._log(logging.INFO, "login", status=OK)
+        self._log(self._level, "login", status=OK)
         if (request := self._awaits_login) is not None:
             self._begin(caller, *request)
         return caller
@@ -228,7 +229,7 @@ class Client:
             self._place.release()
             for forget in self._watches.values():
                 forget()
-        self._log(logging.INFO, "logout", requests=self._requests)
+        self._log(self._level, "logout", requests=self._requests)
 
     def _log(self, level: int, event: str, **facts: object) -> None:
         log.log(level, event, extra={"facts": {

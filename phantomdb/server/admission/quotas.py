@@ -42,9 +42,9 @@ class Capacity:
 
 
 class Quota:
-    """Thread-safe. `what` names the things in the plural, and `option` the flag that sets their limit."""
+    """Thread-safe. `what` names the things in the plural, and `option` the flag that sets their limit, if any."""
 
-    def __init__(self, capacity: Capacity, what: str, option: str) -> None:
+    def __init__(self, capacity: Capacity, what: str, option: str | None) -> None:
         self._capacity, self._what, self._option = capacity, what, option
         self._mutex = threading.Lock()
         # Where nobody can be refused, a holder may count itself here instead of taking a place, which needs the mutex.
@@ -58,7 +58,8 @@ class Quota:
         with self._mutex:
             if not self._capacity.has_room(is_reader):
                 count = f"readers have {self._capacity.readers}" if is_reader else f"there are {len(self._capacity)}"
-                raise Overloaded(f"{count} open {self._what}; end some of them, or raise {self._option}")
+                more = f", or raise {self._option}" if self._option else ""
+                raise Overloaded(f"{count} open {self._what}; end some of them{more}")
             self._capacity.add(is_reader)
         return Place(self, is_reader)
 

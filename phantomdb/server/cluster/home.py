@@ -41,6 +41,7 @@ class Addresses(NamedTuple):
     client: str
     http: str
     zone: str | None = None              # None: the one that it had before
+    flight: str = ""                     # the URL of Flight SQL, if it is offered
 
 
 def is_near(address: str) -> bool:

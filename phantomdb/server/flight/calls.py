@@ -1,0 +1,228 @@
+"""One call of gRPC, which the admission counts as a connection with one request.
+
+    gRPC's thread     Call(...) logs in --> run(work) waits, and cancels the work if the client leaves
+    the pool                                '--> a turn --> work(): `with call.session(transaction)`
+"""
+from __future__ import annotations
+
+import base64
+import logging
+import threading
+from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, TypeVar
+
+from phantomdb.core.errors import InvalidArgument, LimitExceeded, PhantomError
+from phantomdb.core.query.cancellation import Cancellation
+from phantomdb.core.query.errors import InvalidTransactionState, StatementCancelled, UndefinedDatabase
+from phantomdb.protocol import flight_sql
+from phantomdb.protocol.errors import ConnectionLost
+from phantomdb.server.admission.client import Client, Kind, Origin
+from phantomdb.server.admission.quotas import Capacity, Quota
+from phantomdb.server.callers import is_loopback
+from phantomdb.server.flight.leases import LOOK_S, Leases
+from phantomdb.server.flight.tickets import Seal
+from phantomdb.server.flight.transactions import Transactions
+
+if TYPE_CHECKING:
+    import pyarrow as pa
+
+    from phantomdb.core.database import Database
+    from phantomdb.core.query.session import Session
+    from phantomdb.core.storage.term import Term
+    from phantomdb.server.admission.admission import Admission
+    from phantomdb.server.cluster.home import Home
+
+T = TypeVar("T")
+PROTOCOL = "flight"
+THREADS_MAX = 1_000_000                  # each call may need one to wait in; turns limit those that run
+SNAPSHOTS_MAX = 10_000
+_IN_TRANSACTION = ";transaction="
+log = logging.getLogger("phantomdb.server")
+
+
+class Service:
+    """What the calls to one open database share."""
+
+    def __init__(self, database: Database, admission: Admission, secret: bytes, home: Home | None) -> None:
+        self.database, self.admission, self.home, self.seal = database, admission, home, Seal(secret)
+        self.options, self.limits = admission.options, admission.programs
+        self._pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-flight")
+        self.transactions = Transactions(Leases(admission.watchdog, self._release), self.options)
+        self.results: Leases[pa.Table] = Leases(admission.watchdog, self._release)
+        self.snapshots: Leases[int] = Leases(admission.watchdog, self._release)
+        self.result_places = Quota(Capacity(self.options.results_max), "results", "--results-max")
+        self.snapshot_places = Quota(Capacity(SNAPSHOTS_MAX), "snapshots of tickets", None)
+        self._changed = threading.Condition()                # guards the next two
+        self._calls: set[Call] = set()
+        self.is_closed = False
+
+    def enter(self, call: Call) -> None:
+        """Raises ConnectionLost."""
+        with self._changed:
+            if self.is_closed:
+                raise ConnectionLost("the server is stopping")
+            self._calls.add(call)
+
+    def leave(self, call: Call) -> None:
+        with self._changed:
+            self._calls.discard(call)
+            self._changed.notify_all()
+
+    def submit(self, work: Callable[[], T]) -> Future[T]:
+        """Raises ConnectionLost."""
+        try:
+            return self._pool.submit(work)
+        except RuntimeError:
+            raise ConnectionLost("the server is stopping") from None
+
+    def _release(self, release: Callable[[], object]) -> None:
+        try:
+            self.submit(release)
+        except ConnectionLost:
+            release()
+
+    def close(self) -> None:
+        """Lets running calls finish within the time for a shutdown, and releases all that is kept."""
+        with self._changed:
+            self.is_closed = True
+            self._changed.wait_for(lambda: not self._calls, self.options.shutdown_timeout_s)
+            for call in self._calls:
+                call.cancellation.cancel()
+        self._pool.shutdown()
+        for leases in (self.transactions.leases, self.results, self.snapshots):
+            leases.close()
+
+
+def key_of(headers: Mapping[str, str]) -> str:
+    """A bearer token, or the password of a login."""
+    scheme, _, value = headers.get("authorization", "").partition(_IN_TRANSACTION)[0].partition(" ")
+    if scheme.lower() != "basic":
+        return value.strip()
+    try:
+        return base64.b64decode(f"{value}==").decode().partition(":")[2]         # Go leaves the padding out
+    except ValueError:
+        return ""
+
+
+def token_of(key: str, transaction: bytes = b"") -> str:
+    """The header "authorization" that a client is to send from now on.
+
+    ADBC's driver names no transaction in an ingestion, keeps statements that it has prepared in an earlier one, and
+    closes a connection without a rollback. But each of its connections adopts the token of an answer, so the token
+    says which transaction it is in."""
+    key = key if key and key.isascii() and key.isprintable() else "none"         # a server without keys takes any
+    return f"Bearer {key}{_IN_TRANSACTION}{transaction.hex()}" if transaction else f"Bearer {key}"
+
+
+class Call:
+    """`peer`: as gRPC names the other end, such as ipv4:127.0.0.1:5000. Raises Unauthorized, Overloaded and
+    ConnectionLost."""
+
+    def __init__(self, service: Service, headers: Mapping[str, str], peer: str) -> None:
+        self.service, self._headers, self.key = service, headers, key_of(headers)
+        self.database = headers.get(flight_sql.DATABASE, "main")
+        self.is_adbc = "ADBC" in headers.get("user-agent", "")
+        self.cancellation = Cancellation()
+        self.term: Term | None = None                        # in which it runs, on a node of a cluster
+        address = peer.partition(":")[2].rpartition(":")[0].replace("%5B", "").replace("%5D", "").strip("[]")
+        self.client = Client(service.admission, service.limits, PROTOCOL,
+                             Origin(address, is_far=not is_loopback(address)), self.cancellation.cancel,
+                             is_one_request=True)
+        service.enter(self)
+        try:
+            self.caller = self.client.log_in(self.key)
+        except BaseException:
+            self.close()
+            raise
+
+    def close(self) -> None:
+        self.client.close()
+        self.service.leave(self)
+
+    # ---------------------------------------------------------------- what the client asks for
+
+    def number(self, header: str, least: float, most: float) -> float | None:
+        """None: it was not sent. Raises InvalidArgument."""
+        if (text := self._headers.get(header)) is None:
+            return None
+        try:
+            if least <= (number := float(text)) <= most:
+                return number
+        except ValueError:
+            pass
+        raise InvalidArgument(f"{header} must be a number from {least:g} to {most:g}")
+
+    @property
+    def lease_s(self) -> float | None:
+        """What the client has asked for, as far as the server allows it."""
+        asked = self.number(flight_sql.LEASE_S, 0.1, float("inf"))
+        return None if asked is None else min(asked, self.service.options.transaction_lease_s_max)
+
+    def transaction_for(self, named: bytes) -> bytes:
+        """The transaction of the token (token_of), or else the named one. Raises InvalidArgument."""
+        try:
+            return bytes.fromhex(self._headers.get("authorization", "").partition(_IN_TRANSACTION)[2]) or named
+        except ValueError:
+            raise InvalidArgument("the token names no transaction") from None
+
+    def require_size(self, size: int) -> None:
+        """Of a message. Raises LimitExceeded."""
+        if (limit := self.service.limits.message_bytes) is not None and size > limit:
+            raise LimitExceeded(f"a message may have at most {limit:,} bytes here")
+
+    # ---------------------------------------------------------------- running
+
+    def start(self, route: str, work: Callable[[], T], kind: Kind = Kind.STATEMENT, transaction: bytes = b""
+              ) -> Future[T]:
+        """Runs `work` in the pool, as the request of this call."""
+        def admitted() -> T:
+            self.cancellation.check()
+            if self.service.home is not None:
+                self.term = self.service.home.require()
+            return work()
+
+        def run() -> T:
+            try:
+                return self.client.run(route, admitted, self.cancellation, kind,
+                                       lambda: transaction in self.service.transactions.leases)
+            except Exception as error:
+                if isinstance(error, StatementCancelled) and self.service.is_closed:
+                    raise ConnectionLost("the server is stopping") from None
+                if not isinstance(error, PhantomError):
+                    log.exception("request", extra={"facts": {"protocol": PROTOCOL, "route": route}})
+                raise
+
+        return self.service.submit(run)
+
+    def result_of(self, future: Future[T], has_left: Callable[[], bool]) -> T:
+        while not wait([future], LOOK_S).done:
+            if has_left():
+                self.cancellation.cancel()
+        return future.result()
+
+    def new_session(self) -> Session:
+        session = self.service.database.session(self.database, user=self.caller.name, role=self.caller.role)
+        if session.permanent_catalog().database(self.database) is None:
+            raise UndefinedDatabase(f'database "{self.database}" does not exist; every server has "main"')
+        session.backend.protocol, session.backend.address = PROTOCOL, self.client.origin.address or ""
+        return session
+
+    @contextmanager
+    def session(self, transaction: bytes = b"") -> Iterator[Session]:
+        """That of the named transaction, or a new one. Raises TransactionLost and InvalidTransactionState."""
+        if transaction:
+            with self.service.transactions.use(self, transaction) as found:
+                yield found.session
+            return
+        session = self.new_session()
+        session.within = self.cancellation
+        try:
+            yield session
+            if session.in_transaction:
+                raise InvalidTransactionState("the transaction was left open, and has been rolled back; begin one by "
+                                              "the driver, as with autocommit=False")
+        finally:
+            session.within = None
+            session.close()

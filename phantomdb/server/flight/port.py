@@ -1,0 +1,282 @@
+"""The port of Flight SQL. gRPC owns its socket and threads; the port outlives a database that is opened again."""
+from __future__ import annotations
+
+import json
+import queue
+import threading
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager, suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+import pyarrow as pa
+from pyarrow import flight
+
+from phantomdb.core.errors import GroupUnavailable, InvalidArgument, NotLeader, PhantomError
+from phantomdb.core.query.errors import FeatureNotSupported, InsufficientPrivilege, StatementCancelled, StatementTimeout
+from phantomdb.core.sqlstates import sqlstate_of
+from phantomdb.core.stopping import waiting
+from phantomdb.protocol import flight_sql
+from phantomdb.protocol.errors import ConnectionLost, Overloaded, Unauthorized
+from phantomdb.server.admission.client import Kind
+from phantomdb.server.flight import changes, metadata, prepared, queries
+from phantomdb.server.flight.calls import Call, Service, key_of, token_of
+from phantomdb.server.flight.leases import LOOK_S
+from phantomdb.server.flight.prepared import Request
+from phantomdb.server.flight.tickets import Slice
+from phantomdb.server.listening import listen
+
+if TYPE_CHECKING:
+    from phantomdb.core.database import Database
+    from phantomdb.server.admission.admission import Admission
+    from phantomdb.server.cluster.home import Home
+
+Context = Any                            # flight.ServerCallContext, which is valid until its call has ended
+OPENING_S = 30.0                         # how long a call waits for the database to be opened
+CLOSING_S = 2.0                          # for gRPC to stop; it would wait for ever for a client that does not read
+BATCHES_AHEAD = 2
+PARAMETERS_BYTES = 256 << 20             # of one call; they are kept in memory
+MESSAGE_BYTES = 700                      # of an error
+CLOSED = 1                               # CloseSessionResult.status
+_ACTIONS = ("BeginTransaction", "EndTransaction", "CreatePreparedStatement", "ClosePreparedStatement", "CloseSession")
+# None is CANCELLED, which pyarrow's client turns into a KeyboardInterrupt.
+_STATUSES = (
+    (Unauthorized, flight.FlightUnauthenticatedError), (InsufficientPrivilege, flight.FlightUnauthorizedError),
+    (StatementTimeout, flight.FlightTimedOutError),
+    ((Overloaded, ConnectionLost, NotLeader, GroupUnavailable), flight.FlightUnavailableError))
+
+
+@contextmanager
+def _as_status() -> Iterator[None]:
+    """pyarrow would send the traceback of any other exception to the client."""
+    try:
+        yield
+    except Exception as raised:          # noqa: BLE001 - Call.start() has logged what is not ours
+        error = raised if isinstance(raised, PhantomError) else PhantomError("internal error; see the server's log")
+        facts = {"code": error.code, "sqlstate": sqlstate_of(error), "retry": error.retry}
+        status = next((status for kind, status in _STATUSES if isinstance(error, kind)), flight.FlightServerError)
+        # The message travels in a header, three times over, and gRPC drops those beyond 8 KiB.
+        message = str(error).encode(errors="replace")[:MESSAGE_BYTES].decode(errors="ignore")
+        raise status(f"{message} ({facts['code']}, SQLSTATE {facts['sqlstate']})", json.dumps(facts).encode()) from None
+
+
+class _Headers(flight.ServerMiddleware):                     # type: ignore[misc]
+    """Those of one call. A login by password gets the key back, as the token for its further calls."""
+
+    def __init__(self, headers: Mapping[str, Sequence[str | bytes]]) -> None:
+        self.values = {name: values[0] for name, values in headers.items() if isinstance(values[0], str)}
+
+    def sending_headers(self) -> dict[str, str]:
+        is_login = self.values.get("authorization", "").lower().startswith("basic ")
+        return {"authorization": token_of(key_of(self.values))} if is_login else {}
+
+
+class _HeaderReader(flight.ServerMiddlewareFactory):         # type: ignore[misc]
+    def start_call(self, _info: object, headers: Mapping[str, Sequence[str | bytes]]) -> _Headers:
+        return _Headers(headers)
+
+
+class _Handshake(flight.ServerAuthHandler):                  # type: ignore[misc]
+    """It admits everybody to nothing: each call is checked by its own header."""
+
+    def authenticate(self, _outgoing: object, _incoming: object) -> None:
+        pass
+
+    def is_valid(self, _token: bytes) -> bytes:
+        return b""
+
+
+class FlightPort(flight.FlightServerBase):                   # type: ignore[misc]
+    """Listens at once, and answers inside serving(). Raises OSError if the port is in use."""
+
+    def __init__(self, host: str, port: int, certificate: Path | None = None, certificate_key: Path | None = None
+                 ) -> None:
+        self._service: Service | None = None
+        self._is_serving = threading.Event()
+        with listen(host, port) as probe:                    # its errors say more than gRPC's
+            address = probe.getsockname()[0]
+        scheme, pairs = "grpc", None
+        if certificate is not None:
+            scheme, pairs = "grpc+tls", [(certificate.read_bytes(), (certificate_key or certificate).read_bytes())]
+        super().__init__(f"{scheme}://{_bracketed(address)}:{port}", _Handshake(), pairs,
+                         middleware={"headers": _HeaderReader()})
+        self.url = f"{scheme}://{_bracketed(host)}:{self.port}"
+
+    @contextmanager
+    def serving(self, database: Database, admission: Admission, secret: bytes, home: Home | None = None
+                ) -> Iterator[None]:
+        """`secret`: the server's key (node/gate.py)."""
+        with closing(Service(database, admission, secret, home)) as self._service:
+            self._is_serving.set()
+            try:
+                yield
+            finally:
+                self._is_serving.clear()
+
+    def close(self) -> None:
+        self._is_serving.set()                               # the closed service refuses those who wait
+        stopping = threading.Thread(target=self.shutdown, name="phantomdb-flight-end", daemon=True)
+        stopping.start()
+        stopping.join(CLOSING_S)
+
+    def _open(self, context: Context, size: int) -> Call:
+        if not self._is_serving.wait(OPENING_S) or self._service is None:
+            raise ConnectionLost("the server's database is not open")
+        call = Call(self._service, context.get_middleware("headers").values, context.peer())
+        try:
+            call.require_size(size)
+        except BaseException:
+            call.close()
+            raise
+        return call
+
+    @contextmanager
+    def _call(self, context: Context, size: int) -> Iterator[tuple[Call, Callable[..., Any]]]:
+        """The call, and a function like Call.start() that waits for the result."""
+        with _as_status(), closing(self._open(context, size)) as call:
+            yield call, lambda *request: call.result_of(call.start(*request), context.is_cancelled)
+
+    # ---------------------------------------------------------------- queries
+
+    def get_flight_info(self, context: Context, descriptor: flight.FlightDescriptor) -> flight.FlightInfo:
+        with self._call(context, len(descriptor.command or b"")) as (call, run):
+            name, command = flight_sql.unpack(descriptor.command or b"")
+            if name in metadata.COMMANDS:
+                answer = run("metadata", lambda: queries.held(call, lambda: (_described(call, name, command), -1)))
+            else:
+                request = _request(call, name, command, "Query")
+                answer = run("query", lambda: queries.answer(call, request), Kind.STATEMENT, request.transaction)
+            nodes, seal = _nodes(call.service.home), call.service.seal
+            # Each partition has another node first, and all others in case that one is lost.
+            endpoints = [flight.FlightEndpoint(seal.close(ticket), [
+                nodes[(at + step) % len(nodes)] for step in range(len(nodes)) if isinstance(ticket, Slice)])
+                for at, ticket in enumerate(answer.tickets)]
+            return flight.FlightInfo(answer.schema, descriptor, endpoints, answer.row_count, -1)
+
+    # There is no get_schema(): pyarrow sends its errors with a traceback. A prepared statement has its schema.
+
+    def do_get(self, context: Context, ticket: flight.Ticket) -> flight.GeneratorStream:
+        items = self._items(context, ticket.ticket)
+        return flight.GeneratorStream(next(items), items)
+
+    def _items(self, context: Context, sealed: bytes) -> Iterator[pa.Schema | pa.RecordBatch]:
+        """The schema, and then the batches, which a thread of the pool computes a little ahead."""
+        ready: queue.SimpleQueue[pa.Schema | pa.RecordBatch | None] = queue.SimpleQueue()
+        room = threading.Semaphore(BATCHES_AHEAD)
+        with _as_status(), closing(self._open(context, 0)) as call:
+            def give(item: pa.Schema | pa.RecordBatch) -> None:
+                call.cancellation.check()
+                if not room.acquire(blocking=False):
+                    with waiting():
+                        while not room.acquire(timeout=LOOK_S):
+                            call.cancellation.check()
+                ready.put(item)
+
+            future = call.start("read", lambda: queries.read(call, call.service.seal.open(sealed), give))
+            future.add_done_callback(lambda _: ready.put(None))
+            try:
+                while True:
+                    with suppress(queue.Empty):
+                        if (item := ready.get(timeout=LOOK_S)) is None:
+                            break
+                        room.release()
+                        yield item
+                    if context.is_cancelled():
+                        call.cancellation.cancel()
+                future.result()
+            finally:
+                call.cancellation.cancel()
+
+    # ---------------------------------------------------------------- changes
+
+    def do_put(self, context: Context, descriptor: flight.FlightDescriptor, reader: flight.MetadataRecordBatchReader,
+               writer: flight.FlightMetadataWriter) -> None:
+        with self._call(context, len(descriptor.command or b"")) as (call, run):
+            name, command = flight_sql.unpack(descriptor.command or b"")
+            if name == "CommandStatementIngest":
+                command.transaction_id = call.transaction_for(command.transaction_id)
+                with changes.received(call, command, reader.schema, _batches(context, reader)) as file:
+                    count = run("ingest", lambda: changes.ingest(call, command, file), Kind.TRANSFER,
+                                command.transaction_id)
+            else:
+                binds = name == "CommandPreparedStatementQuery"
+                request = _request(call, name, command, "Query" if binds else "Update")
+                if name != "CommandStatementUpdate":
+                    request = msgspec.structs.replace(request, parameters=prepared.stream_of(
+                        reader.schema, changes.limited(call, _batches(context, reader), PARAMETERS_BYTES)))
+                if binds:
+                    writer.write(flight_sql.encode("DoPutPreparedStatementResult",
+                                                   prepared_statement_handle=request.handle))
+                    return
+                count = run("update", lambda: changes.update(call, request), Kind.STATEMENT, request.transaction)
+            writer.write(flight_sql.encode("DoPutUpdateResult", record_count=count))
+
+    # ---------------------------------------------------------------- actions
+
+    def list_actions(self, context: Context) -> list[tuple[str, str]]:
+        with self._call(context, 0):
+            return [(name, "") for name in _ACTIONS]
+
+    def do_action(self, context: Context, action: flight.Action) -> list[bytes]:
+        with self._call(context, action.body.size) as (call, run):
+            if action.type not in _ACTIONS:
+                raise FeatureNotSupported(f"the action {action.type[:100]} is not supported")
+            transactions = call.service.transactions
+            if action.type == "CloseSession":
+                run("end", lambda: transactions.end(call, call.transaction_for(b""), flight_sql.ROLLBACK), Kind.CONTROL)
+                return [flight_sql.encode("CloseSessionResult", status=CLOSED)]
+            name, command = flight_sql.unpack(action.body.to_pybytes())
+            if name != f"Action{action.type}Request":
+                raise InvalidArgument(f"{name} does not belong to the action {action.type}")
+            if action.type == "BeginTransaction":
+                begun = run("begin", lambda: transactions.begin(call), Kind.CONTROL)
+                if call.is_adbc:
+                    context.add_header("authorization", token_of(call.key, begun))
+                return [flight_sql.pack("ActionBeginTransactionResult", transaction_id=begun)]
+            if action.type == "EndTransaction":
+                run("end", lambda: transactions.end(call, command.transaction_id, command.action), Kind.TRANSFER,
+                    command.transaction_id)
+                if call.is_adbc:
+                    context.add_header("authorization", token_of(call.key))
+            elif action.type == "CreatePreparedStatement":
+                request = Request(command.query, command.transaction_id)
+                return [run("prepare", lambda: prepared.prepare(call, request), Kind.STATEMENT, request.transaction)]
+            return []
+
+
+def _bracketed(host: str) -> str:
+    return f"[{host}]" if ":" in host else host
+
+
+def _request(call: Call, name: str, command: flight_sql.Message, kind: str) -> Request:
+    """`kind`: "Query" or "Update". Raises InvalidArgument."""
+    if name == f"CommandStatement{kind}":
+        return Request(command.query, command.transaction_id)
+    if name != f"CommandPreparedStatement{kind}":
+        raise InvalidArgument(f"{name} does not belong to this call")
+    request = Request.of_handle(command.prepared_statement_handle)
+    return msgspec.structs.replace(request, transaction=call.transaction_for(request.transaction))
+
+
+def _described(call: Call, name: str, command: flight_sql.Message) -> pa.Table:
+    with call.session() as session:
+        return metadata.COMMANDS[name](session, command)
+
+
+def _batches(context: Context, reader: flight.MetadataRecordBatchReader) -> Iterator[pa.RecordBatch]:
+    """To the reader, an upload that broke off looks like one that is complete."""
+    yield from (chunk.data for chunk in reader if chunk.data is not None)
+    if context.is_cancelled():
+        raise StatementCancelled("the client is gone")
+
+
+def _nodes(home: Home | None) -> list[str]:
+    """Where the nodes of the cluster speak Flight SQL, this one first; nothing if there is no other."""
+    if home is None or (member := home.member) is None:
+        return []
+    there = {*member.node.there, member.replica} & {*member.node.raft.members.all}
+    found = sorted((location.replica != member.replica, location.flight)
+                   for location in list(member.identity.locations.values())
+                   if location.flight and location.replica in there)
+    return [url for _, url in found] if len(found) > 1 else []

@@ -1,0 +1,206 @@
+"""From a statement to tickets, and from a ticket to rows.
+
+    a plain scan                          a Slice for each range of its key, all at one snapshot
+    another query without effects         one Slice; it runs when it is read, on any node, and may be read again
+    anything else, or in a transaction    runs at once; its result is Held until it is read
+"""
+from __future__ import annotations
+
+import math
+import secrets
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from datetime import datetime
+from itertools import pairwise
+from typing import TYPE_CHECKING, NamedTuple
+
+import msgspec
+import pyarrow as pa
+
+from phantomdb.core.errors import SnapshotTooOld
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import InsufficientPrivilege, InvalidCursorState
+from phantomdb.core.query.planning import slices
+from phantomdb.core.query.planning.facts import VOLATILE, traits_of
+from phantomdb.core.query.values.parameters import own_values
+from phantomdb.core.storage.transactions import KeyTransaction
+from phantomdb.protocol import flight_sql
+from phantomdb.server.flight.batches import batches_of, pieces_of, schema_of
+from phantomdb.server.flight.calls import Call
+from phantomdb.server.flight.leases import NAME_BYTES, Lease
+from phantomdb.server.flight.prepared import Request, only_statement, row_of
+from phantomdb.server.flight.tickets import Held, Slice
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.result import RowStream
+    from phantomdb.core.query.session import Session
+    from phantomdb.frontends.sql.parameters import Parameters
+    from phantomdb.frontends.sql.parse import Statement
+
+Give = Callable[[pa.Schema | pa.RecordBatch], None]          # takes the schema first
+SLICE_ROWS = 250_000                     # of the table, unless the client asks for a number of partitions
+SLICES, SLICES_MAX = 32, 1000            # the most by default, and on request
+TICKETS_BYTES = 2 << 20                  # of all tickets of a query, which must fit one message
+_EXPIRED = ("the snapshot of this ticket is gone: ask for the query again. It is kept while it is read, and then for "
+            f"its lease, which the header {flight_sql.LEASE_S} sets")
+
+
+class Answer(NamedTuple):
+    schema: pa.Schema
+    tickets: list[Held] | list[Slice]
+    row_count: int = -1
+
+
+def answer(call: Call, request: Request) -> Answer:
+    """Raises the errors of the statement, and Overloaded."""
+    with call.session(request.transaction) as session:
+        statement = only_statement(session, request.text)
+        parameters = own_values(row_of(request.parameters, statement))
+        if not request.transaction and statement is not None and _is_repeatable(session, statement, parameters):
+            return _sliced(call, session, request, statement, parameters)
+
+        def run() -> tuple[pa.Table | None, int]:
+            result = session.frontend("sql").execute(request.text, parameters)
+            if not result.has_rows:
+                return None, result.row_count
+            schema = schema_of(result.names, result.types)
+            return pa.Table.from_batches(batches_of(result, schema), schema), -1
+
+        return held(call, run)
+
+
+def held(call: Call, run: Callable[[], tuple[pa.Table | None, int]]) -> Answer:
+    """Keeps the table that `run` returns; without one it returns the number of changed rows. The place is taken first,
+    so that a statement which is refused has done nothing."""
+    service, lease_s = call.service, call.lease_s or call.service.options.page_lease_s
+    with ExitStack() as stack:
+        stack.callback(service.result_places.take(call.caller.is_reader).release)
+        table, count = run()
+        if table is None:
+            return Answer(pa.schema([]), [], count)
+        name = secrets.token_bytes(NAME_BYTES)
+        service.results.add(name, Lease(call.caller, table, lease_s, stack.pop_all().close))
+        return Answer(table.schema, [Held(name)], table.num_rows)
+
+
+def _is_repeatable(session: Session, statement: Statement, parameters: Parameters) -> bool:
+    """Whether it has no effects, and the same rows and columns in each run at one snapshot. The columns of a collection
+    depend on which documents a node has seen."""
+    if statement.kind != "SelectStmt" or statement.is_select_into:
+        return False
+    bound = session.frontend("sql").bind(statement, parameters)
+    query = bound.statement
+    return isinstance(query, plan.Query) and query.locks is None and not (bound.fields or traits_of(query) & VOLATILE)
+
+
+def _sliced(call: Call, session: Session, request: Request, statement: Statement, parameters: Parameters) -> Answer:
+    lease_s = call.lease_s or call.service.options.page_lease_s
+    asked = call.number(flight_sql.PARTITIONS, 1, SLICES_MAX)
+    with _reading(session, 0, None) as (snapshot, now):
+        query, catalog = session.frontend("sql").bind(statement, parameters).statement, session.catalog
+        session.guarded(query, catalog)                      # a refusal comes now, and not with each ticket
+        table, rights, bounds = slices.sliced_table(query, catalog), session.limits(catalog), []
+        if table is not None and (rights is None or rights.sees_all(table)):     # bounds tell of all rows
+            count = asked or min(math.ceil(session.engine.figures.of(table).row_count / SLICE_ROWS), SLICES)
+            count = min(int(count), TICKETS_BYTES // (len(request.text.encode()) + len(request.parameters)))
+            bounds = slices.bounds_of(session.engine.tables, table, count) if count > 1 else []
+        whole = Slice(secrets.token_bytes(NAME_BYTES), lease_s, not bounds and call.lease_s is None, _holder(call),
+                      call.database, request.text, request.parameters, snapshot, now)
+        _keep(call, whole)
+    return Answer(schema_of(query.names, [column.type for column in query.columns]),
+                  [msgspec.structs.replace(whole, start=start, stop=stop)
+                   for start, stop in pairwise([None, *bounds, None])])
+
+
+def _holder(call: Call) -> str:
+    return "" if call.caller.key is None else call.caller.key.id
+
+
+@contextmanager
+def _reading(session: Session, snapshot: int, now: datetime | None) -> Iterator[tuple[int, datetime]]:
+    """The session reads at this snapshot and time; 0 and None are the present."""
+    transaction = KeyTransaction(session.engine.store, 0, "snapshot", as_of=snapshot)
+    try:
+        session.join(transaction)
+        rows, session.is_read_only = session.all_rows, True
+        assert rows is not None
+        if now is not None:
+            rows.now = now
+        yield transaction.snapshot_timestamp, rows.now
+    finally:
+        transaction.rollback()
+        session.leave()
+
+
+def _keep(call: Call, ticket: Slice) -> None:
+    """Keeps the versions of the ticket's snapshot on this node, and through it in its cluster."""
+    service = call.service
+    if ticket.lease in service.snapshots:
+        return
+    with ExitStack() as stack:
+        stack.callback(service.snapshot_places.take(call.caller.is_reader).release)
+        stack.callback(KeyTransaction(service.database.store, 0, "snapshot", as_of=ticket.snapshot).rollback)
+        service.snapshots.add(ticket.lease, Lease(call.caller, ticket.snapshot, ticket.lease_s, stack.pop_all().close))
+
+
+def read(call: Call, ticket: Held | Slice, give: Give) -> None:
+    """Raises the errors of the query, InsufficientPrivilege, InvalidCursorState and SnapshotTooOld."""
+    if isinstance(ticket, Held):
+        _read_held(call, ticket, give)
+        return
+    if ticket.holder != _holder(call):
+        raise InsufficientPrivilege("this ticket was issued to another key")
+    call.database, snapshots = ticket.database, call.service.snapshots
+    try:
+        _keep(call, ticket)
+        with snapshots.use(ticket.lease, call.caller), call.session() as session:
+            _read_slice(session, ticket, give)
+            if ticket.ends_lease:
+                snapshots.end(ticket.lease)
+    except SnapshotTooOld:
+        if " as of " in " ".join(ticket.text.lower().split()):       # its own moment may be meant
+            raise
+        raise SnapshotTooOld(_EXPIRED) from None
+
+
+def _read_held(call: Call, ticket: Held, give: Give) -> None:
+    results = call.service.results
+    with results.use(ticket.lease, call.caller) as table:
+        if table is None:
+            raise InvalidCursorState("the result of this ticket was read, has expired, or is of another key or node")
+        results.end(ticket.lease)
+        give(table.schema)
+        for batch in table.to_batches():
+            for piece in pieces_of(batch):
+                give(piece)
+
+
+def _read_slice(session: Session, ticket: Slice, give: Give) -> None:
+    sql, statement = session.frontend("sql"), only_statement(session, ticket.text)
+    assert statement is not None
+    parameters = own_values(row_of(ticket.parameters, statement))
+    _require_rights(session, statement, parameters, ticket.snapshot)
+
+    def narrowed(query: plan.Query) -> plan.Query:
+        table = slices.sliced_table(query, session.catalog)
+        assert table is not None
+        return slices.slice_of(query, session.engine.tables.layouts.of(table), ticket.start, ticket.stop)
+
+    def use(rows: RowStream) -> None:
+        give(schema := schema_of(rows.names, rows.types))
+        for batch in batches_of(rows, schema):
+            give(batch)
+
+    with _reading(session, ticket.snapshot, ticket.now):
+        sql.stream(statement, use, parameters, None if ticket.start is None and ticket.stop is None else narrowed)
+
+
+def _require_rights(session: Session, statement: Statement, parameters: Parameters, snapshot: int) -> None:
+    """A snapshot has the grants and policies of its own time, so a ticket must not outlive a change of them."""
+    today = session.catalog
+    if session.limits(today) is None or (then := session.engine.tables.catalogs.as_of(snapshot)).version == (
+            today.version):
+        return
+    guarded = session.guarded(session.frontend("sql").bind(statement, parameters).statement, today)
+    if guarded is not None and any(today.get(number) != then.get(number) for number in guarded.used):
+        raise InsufficientPrivilege("a table or role has changed since this ticket was issued: ask for the query again")

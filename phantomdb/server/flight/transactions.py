@@ -1,0 +1,125 @@
+"""Transactions that span calls. Any connection of their key may use them, one call at a time."""
+from __future__ import annotations
+
+import math
+import secrets
+import threading
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from typing import TYPE_CHECKING, Protocol
+
+from phantomdb.core.errors import InvalidArgument, PhantomError
+from phantomdb.core.query.errors import InvalidTransactionState, TransactionAborted
+from phantomdb.core.stopping import waiting
+from phantomdb.protocol import flight_sql
+from phantomdb.protocol.errors import TransactionLost
+from phantomdb.server.flight.leases import LOOK_S, NAME_BYTES, Lease, Leases
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.cancellation import Cancellation
+    from phantomdb.core.query.session import Session
+    from phantomdb.core.storage.term import Term
+    from phantomdb.server.admission.authentication import Caller
+    from phantomdb.server.admission.client import Client
+    from phantomdb.server.options import ServerOptions
+
+_LOST = ("this transaction has ended, or is another node's; roll back and run it again. One ends when it is idle for "
+         f"longer than its lease, which the header {flight_sql.LEASE_S} sets, or when the cluster's leader changes")
+
+
+class Call(Protocol):
+    """That of calls.py."""
+
+    caller: Caller
+    cancellation: Cancellation
+    client: Client
+    term: Term | None
+
+    @property
+    def lease_s(self) -> float | None: ...
+    def number(self, header: str, least: float, most: float) -> float | None: ...
+    def new_session(self) -> Session: ...
+
+
+class Transaction:
+    """It begins with its first use, so a driver that always has one open keeps no old versions by that."""
+
+    def __init__(self, session: Session) -> None:
+        self.session, self.mutex = session, threading.Lock()
+        self.is_begun = False
+        self.ingested = 0                                    # rows
+        self.failure = ""                                    # the error that has failed it
+
+
+class Transactions:
+    """Thread-safe."""
+
+    def __init__(self, leases: Leases[Transaction], options: ServerOptions) -> None:
+        self.leases, self._options = leases, options
+
+    def begin(self, call: Call) -> bytes:
+        """Returns the transaction's name. Raises Overloaded."""
+        name, term = secrets.token_bytes(NAME_BYTES), call.term
+        lease_s = call.lease_s or self._options.transaction_lease_s
+        with ExitStack() as stack:
+            stack.callback(call.client.open_transaction().release)
+            session = call.new_session()
+            stack.callback(session.close)
+            if term is not None:
+                stack.callback(term.watch(lambda: self.leases.end(name)))
+            self.leases.add(name, Lease(call.caller, Transaction(session), lease_s, stack.pop_all().close),
+                            self._options.transaction_lease_s_max)
+        if term is not None and term.is_over:                # the watch may have come before the lease
+            self.leases.end(name)
+        return name
+
+    @contextmanager
+    def use(self, call: Call, name: bytes) -> Iterator[Transaction]:
+        """Raises TransactionLost."""
+        with self.leases.use(name, call.caller) as found:
+            if found is None:
+                raise TransactionLost(_LOST)
+            if not found.mutex.acquire(blocking=False):
+                with waiting():
+                    while not found.mutex.acquire(timeout=LOOK_S):
+                        call.cancellation.check()
+            try:
+                if name not in self.leases:
+                    raise TransactionLost(_LOST)
+                found.session.within = call.cancellation
+                if not found.is_begun:
+                    found.is_begun = True
+                    found.session.begin()
+                yield found
+            except TransactionAborted:                       # the one who hears it may not be the one who failed
+                raise TransactionAborted(f"the transaction has failed earlier: {found.failure}") from None
+            except PhantomError as error:
+                found.failure = str(error)
+                raise
+            finally:
+                found.session.within = None
+                if not found.session.in_transaction:
+                    self.leases.end(name)
+                found.mutex.release()
+
+    def end(self, call: Call, name: bytes, action: int) -> None:
+        """Commits or rolls back. Raises the errors of a commit, TransactionAborted and TransactionLost."""
+        if action not in (flight_sql.COMMIT, flight_sql.ROLLBACK):
+            raise InvalidArgument("a transaction ends with a commit or a rollback")
+        if action == flight_sql.ROLLBACK:
+            with suppress(TransactionLost), self.use(call, name) as found:
+                found.session.rollback()
+        else:
+            self._commit(call, name, call.number(flight_sql.ROWS, 0, math.inf))
+
+    def _commit(self, call: Call, name: bytes, expected: float | None) -> None:
+        with self.use(call, name) as found:
+            try:
+                if found.session.is_failed:
+                    raise TransactionAborted
+                if expected not in (None, found.ingested):
+                    raise InvalidTransactionState(f"the transaction has ingested {found.ingested} rows in place of "
+                                                  f"{expected:.0f}, so it was rolled back")
+                found.session.commit()
+            finally:
+                found.session.rollback()
