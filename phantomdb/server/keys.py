@@ -18,7 +18,7 @@ import logging
 import os
 import re
 import secrets
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -27,6 +27,7 @@ import msgspec
 
 from phantomdb.core.errors import CorruptionError, InvalidArgument, StorageError
 from phantomdb.core.roles import AnyRole
+from phantomdb.protocol._ext.file_state import FileState
 from phantomdb.server.scram import verifier_of
 
 FILE_NAME = "keys.json"
@@ -167,6 +168,10 @@ class KeyRing:
         """Whether no key was ever added, or all were removed."""
         self._refresh()
         return not self._keys
+
+    def watch(self) -> Callable[[], bool]:
+        """A cheaper have_changed() for one more thread, which reads no keys."""
+        return FileState(os.fsencode(self._file)).has_changed
 
     def have_changed(self) -> bool:
         """Whether the file has changed since the last call."""

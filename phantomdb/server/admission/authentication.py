@@ -7,6 +7,7 @@ from __future__ import annotations
 import logging
 import threading
 from collections import Counter, defaultdict
+from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.errors import PhantomError
@@ -158,6 +159,10 @@ class Authenticator:
         if not self.knows(caller):
             raise Unauthorized(caller.user.refusal if caller.user else "the key was removed" if caller.key else
                                "the server has keys now: send one")
+
+    def watch(self) -> Callable[[], bool]:
+        """A function for one thread, which tells whether look() may find something new."""
+        return bool if self._keys is None else self._keys.watch()
 
     def look(self) -> None:
         """Brings `generation` up to date. It raises nothing."""

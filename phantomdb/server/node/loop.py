@@ -75,6 +75,7 @@ class NodeServer(ServerState):
         self._peers: dict[int, Peer | WirePeer | _Newcomer] = {}
         self._thread: threading.Thread | None = None
         self._is_closing = False
+        self._keys_may_differ = self.admission.keys.watch()
         self._has_served = False
         self._rests_until_s = 0.0                            # no connections are accepted until then; 0: they are
         self.empty_since: float | None = time.monotonic()    # when the last connection closed; None: some are open
@@ -135,7 +136,7 @@ class NodeServer(ServerState):
             timeout_s = left_s if timeout_s is None else min(timeout_s, left_s)
         events = self._epoll.poll(0 if self._tasks else timeout_s)
         try:
-            if events:
+            if events and self._keys_may_differ():
                 self.admission.keys.look()                   # the quick path relies on it
             for number, event in events:
                 peer = self._peers.get(number)
