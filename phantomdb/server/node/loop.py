@@ -23,6 +23,7 @@ from phantomdb.core._ext.storage.files import forbid_disk_reads
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontend_types import FIRST_BYTES, HostedFrontend
 from phantomdb.core.frontends import frontend
+from phantomdb.core.machine import processor_count
 from phantomdb.core.stopping import thread
 from phantomdb.protocol.frames import is_greeting
 from phantomdb.protocol.sockets import ask_whether_alive
@@ -31,6 +32,7 @@ from phantomdb.server.admission.client import Origin
 from phantomdb.server.node import gate
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.peer import Peer
+from phantomdb.server.node.polling import EagerPoll
 from phantomdb.server.node.sending import RECEIVED_BYTES
 from phantomdb.server.node.server_state import ServerState
 from phantomdb.server.node.wire_peer import WirePeer
@@ -75,6 +77,9 @@ class NodeServer(ServerState):
         self._peers: dict[int, Peer | WirePeer | _Newcomer] = {}
         self._thread: threading.Thread | None = None
         self._is_closing = False
+        # Consensus needs the interpreter all the time, and on a single processor the client could not run meanwhile.
+        is_eager = database.store.replica is None and processor_count() > 1
+        self._eager_poll = EagerPoll(self._epoll).poll if is_eager else self._epoll.poll
         self._keys_may_differ = self.admission.keys.watch()
         self._has_served = False
         self._rests_until_s = 0.0                            # no connections are accepted until then; 0: they are
@@ -134,7 +139,10 @@ class NodeServer(ServerState):
                 self._listen(True)
         if self.brief_waits.queues and (left_s := self.brief_waits.expire()) is not None:
             timeout_s = left_s if timeout_s is None else min(timeout_s, left_s)
-        events = self._epoll.poll(0 if self._tasks else timeout_s)
+        if self._tasks:
+            events = self._epoll.poll(0)
+        else:                                                # a busy thread of the pool needs the interpreter
+            events = (self._eager_poll if self.pool.is_idle else self._epoll.poll)(timeout_s)
         try:
             if events and self._keys_may_differ():
                 self.admission.keys.look()                   # the quick path relies on it

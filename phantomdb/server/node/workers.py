@@ -27,6 +27,10 @@ class Workers:
         self._threads: set[threading.Thread] = set()
         self._is_closed = False
 
+    @property
+    def is_idle(self) -> bool:
+        return len(self._idle) == len(self._threads)
+
     def submit(self, work: Callable[..., object], *arguments: object) -> None:
         try:
             self._idle.pop().put((work, arguments))
