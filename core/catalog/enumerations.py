@@ -17,7 +17,7 @@ from phantomdb.core.catalog.objects import CatalogObject, Column, Function, Stor
 from phantomdb.core.catalog.policies import without_policies
 from phantomdb.core.catalog.work import Change, ConvertColumn, RowWork
 from phantomdb.core.query import plan
-from phantomdb.core.query.errors import DuplicateObject, InvalidParameterValue
+from phantomdb.core.query.errors import DuplicateObject, FeatureNotSupported, InvalidParameterValue
 from phantomdb.core.values import BOOL, Composite, Enumeration, Type
 
 
@@ -40,7 +40,7 @@ def add_label(catalog: Catalog, enumeration: Enumeration, label: str, position: 
     """Inserts the label before the one at `position`. DuplicateObject, InvalidParameterValue."""
     labels = enumeration.labels
     _check_label(label, labels)
-    return change_enumeration(catalog, replace(enumeration, labels=(*labels[:position], label, *labels[position:])))
+    return replace_type(catalog, replace(enumeration, labels=(*labels[:position], label, *labels[position:])))
 
 
 def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str) -> Change:
@@ -49,9 +49,14 @@ def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str)
     if old not in labels:
         raise InvalidParameterValue(f'"{old}" is not an existing enum label')
     _check_label(new, labels)
+    for item in catalog.objects.values():
+        for column in item.columns if isinstance(item, Table) else ():
+            if _enumeration_of(column.type) is None and _uses(column.type, enumeration):
+                raise FeatureNotSupported(f'cannot rename a label of {enumeration.name}: column "{column.name}" of '
+                                          f"{describe(item)} stores it inside a composite type")
     before = catalog
     renamed = replace(enumeration, labels=tuple([new if label == old else label for label in labels]))
-    catalog = change_enumeration(catalog, renamed).catalog
+    catalog = replace_type(catalog, renamed).catalog
     work: list[RowWork] = []
     for item in list(catalog.objects.values()):
         if (after := _with_label(item, enumeration.id, old, new)) is not item:
@@ -104,24 +109,24 @@ def _quoted(label: str) -> str:
     return "'" + label.replace("'", "''") + "'"
 
 
-def change_enumeration(catalog: Catalog, enumeration: Enumeration) -> Change:
-    """Replaces the enumeration of this id in all objects that use it."""
+def replace_type(catalog: Catalog, named: Enumeration | Composite) -> Change:
+    """Replaces the type of this id in all objects that use it."""
     for item in list(catalog.objects.values()):
-        if (after := _with(item, enumeration)) is not item:
+        if (after := _with(item, named)) is not item:
             catalog = catalog.with_object(after)
     return Change(catalog)
 
 
-def _with(value: Any, enumeration: Enumeration) -> Any:
-    if isinstance(value, Enumeration):
-        return enumeration if value.id == enumeration.id else value
+def _with(value: Any, named: Enumeration | Composite) -> Any:
+    if isinstance(value, Enumeration | Composite) and value.id == named.id:
+        return named
     if isinstance(value, tuple):
-        items = [_with(item, enumeration) for item in value]
+        items = [_with(item, named) for item in value]
         return value if all(a is b for a, b in zip(items, value, strict=True)) else tuple(items)
     if not dataclasses.is_dataclass(value) or isinstance(value, type):
         return value
     changed = {field.name: after for field in dataclasses.fields(value)
-               if (after := _with(before := getattr(value, field.name), enumeration)) is not before}
+               if (after := _with(before := getattr(value, field.name), named)) is not before}
     return replace(value, **changed) if changed else value
 
 

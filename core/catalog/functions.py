@@ -1,15 +1,15 @@
 """What depends on functions and composite types, and how these are dropped."""
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from functools import partial
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial, reduce
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog import alteration, constraints, domains
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.columns import drop_column
 from phantomdb.core.catalog.dependencies import describe, drop_relations, parts, require_cascade
-from phantomdb.core.catalog.objects import Domain, Function, Table, View
+from phantomdb.core.catalog.objects import Domain, Function, Table, Trigger, View
 from phantomdb.core.catalog.policies import PolicyOn, describe_policy, without_policies
 from phantomdb.core.catalog.triggers import drop_trigger
 from phantomdb.core.catalog.work import Change, RowWork
@@ -34,7 +34,7 @@ def drop_function(catalog: Catalog, function: int, cascade: bool) -> Change:
 
 
 def drop_composite(catalog: Catalog, composite: Composite, cascade: bool) -> Change:
-    """CASCADE drops the functions, views and types that use it, too. DependentObjects."""
+    """CASCADE drops the columns, functions, views and types that use it, too. DependentObjects."""
     def uses(value: object) -> bool:
         return any(isinstance(part, Composite) and part.id == composite.id for part in parts(value))
 
@@ -51,6 +51,24 @@ def drop_with_rows(catalog: Catalog, before: Catalog) -> Change:
         catalog = change.catalog
         work += change.work
     return Change(catalog, tuple(work))
+
+
+def drop_temporary(catalog: Catalog, ids: Sequence[int]) -> Change:
+    """Drops relations and functions of a session's own schema, and what it has that depends on them."""
+    functions = [number for number in ids if isinstance(catalog.get(number), Function)]
+    change = drop_relations(catalog, [number for number in ids if number not in functions], cascade=True)
+    return change._replace(catalog=reduce(Catalog.without, functions, change.catalog))
+
+
+def user_of_temporary(catalog: Catalog, schema: int) -> str | None:
+    """An object outside of a session's own schema that calls a function in it."""
+    functions = {function.id for function in catalog.functions(schema)}
+    for item in catalog.objects.values() if functions else ():
+        if getattr(item, "schema", schema) != schema and any(
+                (part.function if isinstance(part, Trigger) else plan.called_routine(part)) in functions
+                for part in parts(item)):
+            return describe(item)
+    return None
 
 
 def _drop(catalog: Catalog, number: int, what: str, uses: _Uses, cascade: bool) -> Change:
@@ -98,7 +116,7 @@ def _of_table(table: Table, number: int, uses: _Uses) -> Iterator[_Dependent]:
         if uses(policy):
             yield describe_policy(table, policy), partial(_drop_policy, policy=(table, policy))
     for column in table.columns:
-        if uses(column.generated):
+        if uses((column.type, column.generated)):
             yield f"column {column.name} of table {table.name}", partial(drop_column, table=table.id, name=column.name,
                                                                          cascade=True)
         elif uses(column.default):

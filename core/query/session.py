@@ -644,7 +644,7 @@ class Session(SessionState):
     # ---------------------------------------------------------------- temporary objects
 
     def discard_temporary(self) -> None:
-        """Drops all temporary tables, views and sequences."""
+        """Drops all temporary tables, views, sequences and functions."""
         if self._temporary.are_used:
             self.run(self._drop_temporary, writes=False)     # a transaction that only reads may do it, too
 
@@ -656,10 +656,10 @@ class Session(SessionState):
     def _drop_temporary(self, rows: RowTransaction) -> None:
         self._drop(rows, [item.id for item in self._temporary.inside(rows.catalog)[1:]])
 
-    def _drop(self, rows: RowTransaction, relations: Sequence[int]) -> None:
-        from phantomdb.core.catalog.dependencies import drop_relations
-        if relations:
-            self.define(rows, lambda catalog: drop_relations(catalog, relations, cascade=True))
+    def _drop(self, rows: RowTransaction, ids: Sequence[int]) -> None:
+        from phantomdb.core.catalog.functions import drop_temporary
+        if ids:
+            self.define(rows, lambda catalog: drop_temporary(catalog, ids))
 
     def _end_temporary(self, rows: RowTransaction) -> None:
         """Applies the ON COMMIT clauses of temporary tables."""

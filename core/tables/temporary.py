@@ -1,4 +1,4 @@
-"""Temporary tables, views and sequences: objects that exist only in the catalog of one session.
+"""Temporary tables, views, sequences and functions: objects that exist only in the catalog of one session.
 
     catalog of the store   +   schema pg_temp of the session   =   what the session sees
 
@@ -45,7 +45,7 @@ class TemporaryObjects:
     def inside(self, catalog: Catalog) -> Objects:
         """The schema and the objects in it."""
         schema = self.schema(catalog)
-        return () if schema is None else (schema, *catalog.relations(schema.id))
+        return () if schema is None else (schema, *catalog.relations(schema.id), *catalog.functions(schema.id))
 
     def seen_with(self, stored: Catalog) -> Catalog:
         """The session's view of the stored catalog `stored`."""

@@ -126,13 +126,15 @@ def _element(type_name: Node, names: Names | None) -> Type:
 
 
 def stored_type(type_name: Node, names: Names) -> Type:
-    """type_of() for the columns of tables. FeatureNotSupported: a composite type."""
+    """type_of() for the columns of tables. FeatureNotSupported: a composite type that they cannot have."""
     type_ = inner = type_of(type_name, names)
     while inner.element is not None:
         inner = inner.element
     if inner.composite is not None:
-        raise FeatureNotSupported(f"columns and domains of the composite type {inner} are not supported; use a column "
-                                  "for each field, or jsonb", position=type_name.get("location"))
+        from phantomdb.core.catalog.composites import obstacle_to_storing
+        if (reason := obstacle_to_storing(names.catalog, inner.composite)) is not None:
+            raise FeatureNotSupported(f"columns of the composite type {inner} are not supported, since {reason}; use a "
+                                      "column for each field, or jsonb", position=type_name.get("location"))
     if inner.form in v.OBJECT_NAMES:                         # a name would be out of date after a RENAME
         return v.OID if inner is type_ else v.array(v.OID)
     return type_

@@ -11,7 +11,7 @@ Not in PostgreSQL: CREATE COLLECTION (definitions_tables.py), fields and options
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from importlib import import_module
 from itertools import filterfalse, islice
@@ -24,7 +24,8 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import drop_relations, tables_of
 from phantomdb.core.catalog.functions import drop_with_rows
 from phantomdb.core.catalog.names import MAX_NAME_BYTES
-from phantomdb.core.catalog.objects import Sequence, Table, View
+from phantomdb.core.catalog.functions import user_of_temporary
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Sequence, Table, View
 from phantomdb.core.catalog.partitions.definition import emptied
 from phantomdb.core.catalog.partitions.tree import partition_of
 from phantomdb.core.catalog.system.extensions import EXTENSIONS
@@ -34,6 +35,7 @@ from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import (
     DependentObjects, FeatureNotSupported, SyntaxFailure, UndefinedParameter, UndefinedSchema, WrongObjectType,
 )
+from phantomdb.core.query.notices import Notice
 from phantomdb.core.query.result import Result
 from phantomdb.core.roles import Role
 from phantomdb.core.tables.row_triggers import fire_for_truncate
@@ -45,12 +47,11 @@ from phantomdb.frontends.sql.definitions_alterations import (
     bind_alter_sequence, bind_alter_table, bind_rename, find, find_index, sequence_owner,
 )
 from phantomdb.frontends.sql.definitions_comments import bind_comment
+from phantomdb.frontends.sql.definitions_composites import bind_create_composite
 from phantomdb.frontends.sql.definitions_domains import (
     bind_alter_domain, bind_create_domain, drop_domains, find_domain,
 )
-from phantomdb.frontends.sql.definitions_enumerations import (
-    bind_add_value, bind_create_composite, bind_create_type, drop_types, find_any_type,
-)
+from phantomdb.frontends.sql.definitions_enumerations import bind_add_value, bind_create_type, drop_types, find_any_type
 from phantomdb.frontends.sql.definitions_indexes import bind_create_index
 from phantomdb.frontends.sql.definitions_materialized import bind_create_materialized, bind_refresh
 from phantomdb.frontends.sql.definitions_moves import bind_reindex, bind_set_schema
@@ -106,11 +107,11 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters,
             queries.past = sql.names_then(sql.past_catalogs(statement, parameters), fields)
         definition = DefinitionBinder(queries).bind(statement)
         queries.require_moments_used()
-        created, count = 0, -1
+        created, count, before = 0, -1, rows.catalog
         while definition.steps:
             match step := definition.steps.pop(0):           # steps refer to their definition: no cycle may remain
                 case ChangeCatalog():
-                    created = sql.session.define(rows, partial(_followed, statement, step.apply)).created
+                    created = sql.session.define(rows, partial(_followed, sql, statement, step.apply)).created
                 case Fill():
                     insert = step.insert(rows.catalog, created)
                     require_populated(rows.catalog, tables_of(plan.Query(insert.source, (), ())))
@@ -127,6 +128,8 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters,
                     sql.session.require(Role.WRITER, "restart sequences")
                     sequence = rows.catalog.sequence(step.sequence)
                     rows.sequences.set(sequence, sequence.start if step.value is None else step.value, False)
+        if sql.session.settings.get("client_min_messages", "").startswith("debug"):
+            sql.notices += _implicit(definition.tag, before, rows.catalog)
         sql.notices += definition.notices
         return Result(tag=definition.tag, row_count=count)
 
@@ -137,13 +140,41 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters,
             mismatches[error.label] += 1
 
 
-def _followed(statement: Statement, apply: Callable[[Catalog], Change], catalog: Catalog) -> Change:
+def _followed(sql: BaseSqlSession, statement: Statement, apply: Callable[[Catalog], Change], catalog: Catalog
+              ) -> Change:
     """A step, with what follows from it for partitions and for the texts of views."""
     change = partitions.in_step(catalog, apply(catalog))
+    _check_temporary(sql, catalog, change.catalog)
     if statement.kind in ("RenameStmt", "AlterObjectSchemaStmt"):
         from phantomdb.frontends.sql.stored_texts import with_new_names
         return change._replace(catalog=with_new_names(catalog, change.catalog))
     return change
+
+
+def _check_temporary(sql: BaseSqlSession, before: Catalog, after: Catalog) -> None:
+    """Only the admin defines temporary functions, too: a trigger could run them with the rights of a definer."""
+    database = after.database(sql.session.name)
+    schema = None if database is None else after.schema(database.id, TEMPORARY_SCHEMA)
+    if schema is None or not (functions := after.functions(schema.id)):
+        return
+    if any(before.get(function.id) != function for function in functions):
+        sql.session.require(Role.ADMIN, "define functions")
+    if (user := user_of_temporary(after, schema.id)) is not None:
+        raise FeatureNotSupported(f"{user} is not temporary, so it cannot use a temporary function")
+
+
+def _implicit(tag: str, before: Catalog, after: Catalog) -> Iterator[Notice]:
+    """Tells of the sequences and indexes that a statement has made for columns and constraints."""
+    for number in sorted(after.objects.differences(before.objects)) if tag.endswith(" TABLE") else ():
+        item, old = after.get(number), before.get(number)
+        if isinstance(item, Sequence) and old is None and item.owner is not None:
+            table = after.table(item.owner[0])
+            yield Notice(f'{tag} will create implicit sequence "{item.name}" for serial column '
+                         f'"{table.name}.{table.column_by_id(item.owner[1]).name}"', "DEBUG")
+        elif isinstance(item, Table):
+            known = {index.id for index in old.indexes} if isinstance(old, Table) else ()
+            yield from (Notice(f'{tag} / UNIQUE will create implicit index "{index.name}" for table "{item.name}"',
+                               "DEBUG") for index in item.indexes if index.is_constraint and index.id not in known)
 
 
 class DefinitionBinder:

@@ -24,6 +24,7 @@ from phantomdb.core.query.errors import FeatureNotSupported, UndefinedObject, Un
 from phantomdb.frontends.sql import definitions_expressions as x
 from phantomdb.frontends.sql import definitions_filled as filled
 from phantomdb.frontends.sql.definitions_columns import bind_column, bind_constraint, bind_key, own_constraints
+from phantomdb.frontends.sql.definitions_composites import alter_attributes, rename_attribute
 from phantomdb.frontends.sql.definitions_domains import rename_domain
 from phantomdb.frontends.sql.definitions_enumerations import rename_type
 from phantomdb.frontends.sql.definitions_indexes import expiry
@@ -49,6 +50,9 @@ _Ranked = tuple[int, _Apply]
 def bind_alter_table(work: Work, node: Node) -> None:
     """AlterTableStmt: of a table, collection or index."""
     only(work, node, "relation", "cmds", "objtype", "missing_ok")
+    if node["objtype"] == "OBJECT_TYPE":
+        alter_attributes(work, node)
+        return
     name, if_exists = QualifiedName.of(node["relation"]), "missing_ok" in node
     commands = []
     for item in node["cmds"]:
@@ -302,6 +306,9 @@ def bind_rename(work: Work, node: Node) -> None:
         return
     if kind == "OBJECT_TYPE":
         rename_type(work, names_of(node["object"]["List"]["items"]), new)
+        return
+    if kind == "OBJECT_ATTRIBUTE":
+        rename_attribute(work, node["relation"], old, new)
         return
     if kind in KINDS:
         move_function(work, node["object"], kind, name=new)

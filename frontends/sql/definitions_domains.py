@@ -7,6 +7,7 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog import domains
 from phantomdb.core.catalog import names as catalog_names
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.composites import composite_of
 from phantomdb.core.catalog.objects import VALUE_ID, Check, Domain
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.query import plan
@@ -26,6 +27,8 @@ def bind_create_domain(work: Work, node: Node) -> None:
     check_collation(node.get("collClause", {}).get("collname", []), node.get("location"))
     name, type_ = QualifiedName.joined(names_of(node["domainname"])), stored_type(node["typeName"], work.names)
     below = domain_of(node["typeName"], work.names)
+    if composite_of(type_) is not None:
+        raise FeatureNotSupported(f"domains of the composite type {type_} are not supported")
     domain = Domain(0, work.names.creation_schema(name.schema).id, name.name, type_)
     if below is not None:
         domain = replace(domain, is_nullable=below.is_nullable, default=below.default, checks=below.checks)

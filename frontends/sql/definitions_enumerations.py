@@ -1,4 +1,4 @@
-"""CREATE TYPE ... AS ENUM and AS (fields), ALTER TYPE ... ADD VALUE, RENAME VALUE and RENAME TO, DROP TYPE."""
+"""CREATE TYPE ... AS ENUM, ADD VALUE and RENAME VALUE; RENAME TO and DROP TYPE, also of composite types."""
 from __future__ import annotations
 
 from functools import partial
@@ -7,13 +7,13 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog import names as catalog_names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.enumerations import (
-    add_label, change_enumeration, create_enumeration, drop_enumeration, rename_label,
+    add_label, create_enumeration, drop_enumeration, rename_label, replace_type,
 )
 from phantomdb.core.catalog.functions import drop_composite
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query.errors import DuplicateColumn, FeatureNotSupported, InvalidParameterValue, UndefinedObject
-from phantomdb.core.values import Composite, Enumeration, Type
-from phantomdb.frontends.sql.datatypes import domain_of, type_of
+from phantomdb.core.query.errors import InvalidParameterValue, UndefinedObject, WrongObjectType
+from phantomdb.core.values import Composite, Enumeration
+from phantomdb.frontends.sql.definitions_composites import find_composite
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions_steps import Work
 from phantomdb.frontends.sql.parse import Node, names_of
@@ -25,23 +25,6 @@ def bind_create_type(work: Work, node: Node) -> None:
     name = QualifiedName.joined(names_of(node["typeName"]))
     schema, labels = work.names.creation_schema(name.schema).id, tuple(names_of(node.get("vals", [])))
     work.add(lambda catalog: create_enumeration(catalog, schema, name.name, labels))
-
-
-def bind_create_composite(work: Work, node: Node) -> None:
-    """CompositeTypeStmt."""
-    name, fields = QualifiedName.of(node["typevar"]), dict[str, Type]()
-    for column in (item["ColumnDef"] for item in node.get("coldeflist", ())):
-        only(work, column, "colname", "typeName", "is_local")
-        if column["colname"] in fields:
-            raise DuplicateColumn(f'column "{column["colname"]}" specified more than once', column=column["colname"])
-        domain = domain_of(column["typeName"], work.names)
-        if domain is not None and (domain.checks or not domain.is_nullable):
-            raise FeatureNotSupported(f"fields of domain {domain.name} are not supported: its conditions would not be "
-                                      "tested", position=column.get("location"))
-        fields[column["colname"]] = type_of(column["typeName"], work.names)
-    schema = work.names.creation_schema(name.schema).id
-    work.add(lambda catalog: Change(catalog.with_object(Composite(
-        catalog.new_id(), schema, catalog_names.checked(name.name), tuple(fields), tuple(fields.values())))))
 
 
 def bind_add_value(work: Work, node: Node) -> None:
@@ -64,13 +47,13 @@ def bind_add_value(work: Work, node: Node) -> None:
 
 
 def rename_type(work: Work, path: list[str], name: str) -> None:
-    enumeration = replace(find_type(work, path), name=catalog_names.checked(name))
-    work.add(lambda catalog: change_enumeration(catalog, enumeration))
+    renamed = replace(find_any_type(work, path), name=catalog_names.checked(name))
+    work.add(lambda catalog: replace_type(catalog, renamed))
 
 
 def drop_types(work: Work, paths: list[list[str]], if_exists: bool, cascade: bool) -> None:
     for path in paths:
-        if work.names.has_schema(path) and (composite := _composite(work, path)) is not None:
+        if work.names.has_schema(path) and (composite := find_composite(work, path)) is not None:
             work.add(partial(drop_composite, composite=composite, cascade=cascade))
             continue
         if if_exists and not (work.names.has_schema(path) and work.names.enumeration(path)):
@@ -88,17 +71,11 @@ def find_type(work: Work, path: list[str]) -> Enumeration:
     """UndefinedObject, UndefinedSchema."""
     enumeration = work.names.enumeration(path)
     if enumeration is None:
-        if _composite(work, path) is not None:
-            raise FeatureNotSupported("ALTER TYPE of a composite type is not supported; drop it and create it again")
+        if find_composite(work, path) is not None:
+            raise WrongObjectType(f"{path[-1]} is not an enum")
         raise UndefinedObject(f'type "{".".join(path)}" does not exist')
     return enumeration
 
 
 def find_any_type(work: Work, path: list[str]) -> Enumeration | Composite:
-    return _composite(work, path) or find_type(work, path)
-
-
-def _composite(work: Work, path: list[str]) -> Composite | None:
-    """A type of CREATE TYPE, not that of a table's rows."""
-    composite = work.names.composite(path)
-    return composite if composite is not None and work.names.catalog.get(composite.id) is composite else None
+    return find_composite(work, path) or find_type(work, path)

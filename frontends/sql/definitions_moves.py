@@ -3,13 +3,13 @@ from __future__ import annotations
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog import definition as d
-from phantomdb.core.catalog.enumerations import change_enumeration
+from phantomdb.core.catalog.enumerations import replace_type
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.query.errors import FeatureNotSupported, UndefinedObject, UndefinedTable
 from phantomdb.frontends.sql.definitions_alterations import find, find_index
 from phantomdb.frontends.sql.definitions_domains import find_domain
-from phantomdb.frontends.sql.definitions_enumerations import find_type
+from phantomdb.frontends.sql.definitions_enumerations import find_any_type
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions_steps import Work
 from phantomdb.frontends.sql.parse import Node, names_of
@@ -25,8 +25,8 @@ def bind_set_schema(work: Work, node: Node) -> None:
     if node["newschema"] == TEMPORARY_SCHEMA:
         raise FeatureNotSupported("cannot move objects into or out of temporary schemas")
     if node["objectType"] == "OBJECT_TYPE":
-        type_ = find_type(work, names_of(node["object"]["List"]["items"]))
-        work.add(lambda catalog: change_enumeration(catalog, replace(type_, schema=schema)))
+        type_ = find_any_type(work, names_of(node["object"]["List"]["items"]))
+        work.add(lambda catalog: replace_type(catalog, replace(type_, schema=schema)))
     elif node["objectType"] == "OBJECT_DOMAIN":
         domain = find_domain(work, names_of(node["object"]["List"]["items"]))
         work.add(lambda catalog: Change(catalog.with_object(replace(catalog.domain(domain.id), schema=schema))))

@@ -16,6 +16,7 @@ from phantomdb.core.catalog.constraints import (
     CheckDefinition, ConstraintDefinition, IndexDefinition, KeyDefinition, add_constraint, create_index,
     set_index_state,
 )
+from phantomdb.core.catalog.composites import composite_of, obstacle_to_storing
 from phantomdb.core.catalog.objects import (
     TEMPORARY_SCHEMA, Column, IndexState, Schema, StoredExpression, Table,
 )
@@ -103,7 +104,7 @@ def free_name(work: Work, relation: Node, node: Node, *, is_temporary: bool = Fa
     if is_temporary or persistence == "t" or name.schema == TEMPORARY_SCHEMA:
         if name.schema not in ("", TEMPORARY_SCHEMA):
             raise InvalidDefinition("cannot create temporary relation in non-temporary schema", position=name.position)
-        schema = _temporary_schema(work)
+        schema = temporary_schema(work)
     else:
         schema = work.names.creation_schema(name.schema, name.position).id
     if node.get("if_not_exists") and work.names.catalog.is_taken(schema, name.name):
@@ -112,7 +113,7 @@ def free_name(work: Work, relation: Node, node: Node, *, is_temporary: bool = Fa
     return schema, name.name
 
 
-def _temporary_schema(work: Work) -> int:
+def temporary_schema(work: Work) -> int:
     """The schema of temporary objects, which the first one of a session creates."""
     names = work.names
     if (schema := names.catalog.schema(names.database.id, TEMPORARY_SCHEMA)) is None:
@@ -277,7 +278,7 @@ def bind_create_as(work: Work, node: Node) -> None:
     names = names_of(into.get("colNames", []))
     if len(names) > len(query.names):
         raise InvalidColumnReference("too many column names were specified", position=location_of(query_node))
-    columns = tuple(d.ColumnDefinition(shown, _kept_type(query.plan, column))
+    columns = tuple(d.ColumnDefinition(shown, _kept_type(work.names.catalog, query.plan, column))
                     for shown, column in zip([*names, *query.names[len(names):]], query.columns, strict=True))
 
     def insert(_catalog: Catalog, created: int) -> plan.Insert:
@@ -293,10 +294,10 @@ def bind_create_as(work: Work, node: Node) -> None:
         work.definition.steps.append(Fill(insert))
 
 
-def _kept_type(node: plan.Node, column: plan.Column) -> Type:
+def _kept_type(catalog: Catalog, node: plan.Node, column: plan.Column) -> Type:
     """The type of a column of CREATE TABLE AS. A computed numeric gets no precision: later values may have more
-    digits. A whole row is stored as its text."""
-    if (column.type.element or column.type).composite is not None:
+    digits. A row of a type that no column can have is stored as its text."""
+    if (composite := composite_of(column.type)) is not None and obstacle_to_storing(catalog, composite):
         return TEXT if column.type.element is None else array(TEXT)
     while isinstance(node, (plan.Sort, plan.Limit, plan.Distinct)):
         node = node.input

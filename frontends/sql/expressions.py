@@ -151,6 +151,9 @@ class ExpressionBinder(BaseExpressionBinder):
         value, items = self.bind(body["lexpr"]), self.bind(body["rexpr"])
         if is_untyped(items):
             items = self.builder.cast(items, array(self.builder.settle(value).type))
+        if (items.type.element or items.type).element is not None and value.type.element is None and not (
+                isinstance(value, plan.Literal) and str(value.value).startswith("{")):
+            items = self.builder.call("all elements", [items])
         if is_untyped(value) and items.type.element is not None:
             value = self.builder.cast(value, items.type.element)
         return self.builder.call(f"{_LIKES.get(operator, operator)} {word}", [value, items], body.get("location"))

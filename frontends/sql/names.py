@@ -7,7 +7,9 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain, Schema, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
-from phantomdb.core.query.errors import NotInThatState, UndefinedSchema, UndefinedTable, WrongObjectType
+from phantomdb.core.query.errors import (
+    FeatureNotSupported, NotInThatState, UndefinedSchema, UndefinedTable, WrongObjectType,
+)
 from phantomdb.core.values import Composite, Enumeration
 from phantomdb.frontends.sql import hints
 from phantomdb.frontends.sql.collections import CollectionFields
@@ -42,8 +44,10 @@ class Names:
         return schema
 
     def creation_schema(self, name: str = "", position: int | None = None) -> Schema:
-        """The schema of a new object: the named one, or the first of the search path that exists. The schema of
-        temporary objects must be named."""
+        """The schema of a new object: the named one, or the first of the search path that exists. That of temporary
+        objects has other ways (definitions_tables.py)."""
+        if name == TEMPORARY_SCHEMA:
+            raise FeatureNotSupported("temporary types and materialized views are not supported", position=position)
         if name:
             return self.schema(name, position)
         for candidate in self.search_path:

@@ -132,6 +132,49 @@ SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
         query("DO $$ BEGIN RAISE WARNING 'a'; RAISE INFO 'b'; RAISE NOTICE 'c' USING errcode = '22012'; "
               "RAISE DEBUG 'd'; END $$"), query("SET client_min_messages = error"),
         query("DO $$ BEGIN RAISE WARNING 'a'; RAISE INFO 'b'; RAISE 'c'; END $$")],
+    "notices for debugging": [
+        query("SET client_min_messages = debug1"), query("CREATE TEMP TABLE a (id serial)"),
+        query("RESET client_min_messages"), query("CREATE TEMP TABLE b (id serial)")],
+    "columns of composite types": [query(text) for text in """
+        CREATE TYPE e AS ENUM ('x', 'y'); CREATE TYPE i AS (e e, n numeric(5, 2)); CREATE TYPE o AS (a int, b text, i i)
+        CREATE TABLE x (id int PRIMARY KEY, c o, m o[], k i DEFAULT ROW('x', 1) CHECK ((k).n > 0))
+        INSERT INTO x (id, c, m) VALUES (1, (10, 'a b', ('y', 1.5)), ARRAY[(1, 'q', NULL)::o]), (2, '(9,"",)', '{NULL}')
+        INSERT INTO x (id, c) VALUES (3, NULL), (4, (NULL, NULL, NULL))
+        INSERT INTO x (id, c.a, c.i.n, m[1].b) VALUES (5, 7, 2, 'w')
+        INSERT INTO x (id, c) VALUES (6, '(a,b,)')
+        INSERT INTO x (id, c) VALUES (6, '(1,b)')
+        INSERT INTO x (id, k) VALUES (6, '(z,1)')
+        INSERT INTO x (id, k) VALUES (6, '(x,-1)')
+        COPY (SELECT *, (c).a, ((c).i).n, (m[1]).b, c IS NULL, c IS NOT NULL, to_jsonb(c) FROM x ORDER BY c) TO STDOUT
+        UPDATE x SET c.b = 'new', c.a = (c).a + 1, m[1].a = 5 WHERE id <= 3
+        UPDATE x SET c.nothing = 1
+        SELECT id FROM x WHERE c = (10, 'new', NULL)::o OR c < '(8,z,)'::o ORDER BY id
+        ALTER TYPE o ADD ATTRIBUTE z int, DROP ATTRIBUTE b; ALTER TYPE o ADD ATTRIBUTE b int
+        ALTER TYPE o DROP ATTRIBUTE IF EXISTS nothing
+        ALTER TYPE o DROP ATTRIBUTE nothing
+        ALTER TYPE o ADD ATTRIBUTE z text
+        ALTER TYPE o ADD ATTRIBUTE itself o
+        ALTER TYPE o RENAME ATTRIBUTE a TO first; ALTER TYPE o RENAME TO p; CREATE TABLE y AS SELECT id, c FROM x
+        COPY (SELECT x.*, (y.c).first, pg_typeof(y.c) FROM x JOIN y USING (id) ORDER BY id) TO STDOUT
+        DROP TYPE p
+        SET client_min_messages = warning; CREATE SCHEMA s; ALTER TYPE p SET SCHEMA s; DROP SCHEMA s CASCADE
+        COPY (SELECT * FROM x, y WHERE x.id = 1 ORDER BY y.id) TO STDOUT
+        DROP TABLE x, y; DROP TYPE i, e""".strip().splitlines()],
+    "temporary functions": [query(text) for text in """
+        CREATE FUNCTION pg_temp.f(a int) RETURNS int LANGUAGE sql AS 'SELECT a * a'
+        SELECT pg_temp.f(3), pg_temp.f(a => 4)
+        SELECT f(3)
+        CREATE TEMP TABLE own (a int DEFAULT pg_temp.f(5), b int)
+        CREATE FUNCTION pg_temp.g() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN new.b = 7; RETURN new; END'
+        CREATE TRIGGER g BEFORE INSERT ON own FOR EACH ROW EXECUTE FUNCTION pg_temp.g()
+        BEGIN; CREATE OR REPLACE FUNCTION pg_temp.f(a int) RETURNS int RETURN a; SELECT pg_temp.f(3); ROLLBACK
+        INSERT INTO own DEFAULT VALUES RETURNING *
+        ALTER FUNCTION pg_temp.f SET SCHEMA public
+        DISCARD TEMP
+        SELECT count(*) FROM pg_proc WHERE proname IN ('f', 'g')""".strip().splitlines()],
+    "ANY of several dimensions": [query(
+        "SELECT 1 = ANY (ARRAY[ARRAY[]]::int[]), 3 = ANY ('{{1,2},{4,3}}'::int[]), 9 > ALL (ARRAY[[1, 2], [3, NULL]]), "
+        "'3' = ANY (ARRAY[[1], [3]]), 'a' LIKE ANY (ARRAY[['b'], ['a%']]), 1 = ANY (NULL::int[][])")],
     "notifications": [
         query("LISTEN a; NOTIFY a, 'x'; NOTIFY b; NOTIFY a, 'y'; NOTIFY a, 'x'"), BEGIN, query("NOTIFY a, 'kept'"),
         query("SAVEPOINT s; NOTIFY a, 'undone'; LISTEN b; UNLISTEN a; ROLLBACK TO s; NOTIFY b"), query("COMMIT"),

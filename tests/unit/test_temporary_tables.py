@@ -220,3 +220,20 @@ os._exit(9)
     assert subprocess.run([sys.executable, "-c", program], check=False).returncode == 9
     with phantomdb.open(tmp_path / "db") as db:
         until(lambda: not left(db))
+
+
+@pytest.mark.parametrize("text", [
+    "CREATE TABLE lasting (a int DEFAULT pg_temp.f())", "CREATE VIEW lasting AS SELECT pg_temp.f()",
+    "CREATE TABLE lasting (); CREATE TRIGGER g AFTER INSERT ON lasting EXECUTE FUNCTION pg_temp.g()",
+    "CREATE TYPE pg_temp.e AS ENUM ('a')", "CREATE DOMAIN pg_temp.d AS int"])
+def test_a_temporary_function_belongs_to_its_session(tmp_path: Path, text: str) -> None:
+    with phantomdb.open(tmp_path) as db:
+        own, other = (db.session().frontend("sql") for _ in range(2))
+        own.execute("""CREATE FUNCTION pg_temp.f() RETURNS int RETURN 1;
+                       CREATE FUNCTION pg_temp.g() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'""")
+        other.execute("CREATE FUNCTION pg_temp.f() RETURNS int RETURN 2")
+        assert [sql.execute("SELECT pg_temp.f()").scalar() for sql in (own, other) * 3] == [1, 2] * 3
+        with pytest.raises(phantomdb.PhantomError, match="temporary"):
+            own.execute(text)
+    with phantomdb.open(tmp_path) as db:
+        assert db.sql("SELECT count(*) FROM pg_proc WHERE proname IN ('f', 'g')").scalar() == 0

@@ -221,6 +221,8 @@ def _slices(items: list[Any] | None, bounds: list[int | None]) -> list[Any] | No
 
 
 scalar("slices", (Like.ARRAY, array(INT)), Like.ARRAY, _slices, None, "array[m:n][m:n]")
+scalar("all elements", (Like.ARRAY,), lambda types: array(base_type(types[0])),
+       lambda types, items: list(flat(items, types[0])), None, "the array with one dimension", takes_types=True)
 scalar("subscript", (Like.ARRAY, INT), _element_type, _subscript, _subscript_form, "array[n]")
 scalar("slice", (Like.ARRAY, INT, INT), Like.ARRAY, lambda items, low, high: _slice(items, 3, low, high), None,
        "array[m:n]")

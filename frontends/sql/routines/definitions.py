@@ -9,7 +9,7 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog import names as catalog_names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.functions import drop_function
-from phantomdb.core.catalog.objects import Function, FunctionParameter
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function, FunctionParameter
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.query import plan
 from phantomdb.core.query.builder import Builder
@@ -22,6 +22,7 @@ from phantomdb.frontends.sql import definitions_expressions as x
 from phantomdb.frontends.sql.datatypes import column_type, name_of_type, variable_type
 from phantomdb.frontends.sql.definitions_nodes import QualifiedName, Written, only, option_flag, option_text
 from phantomdb.frontends.sql.definitions_steps import Work
+from phantomdb.frontends.sql.definitions_tables import temporary_schema
 from phantomdb.frontends.sql.names import Names
 from phantomdb.frontends.sql.parse import CHANGES, Node, names_of, split
 from phantomdb.frontends.sql.queries import QueryBinder
@@ -53,7 +54,8 @@ def bind_create_function(work: Work, node: Node) -> None:
     language = option_text(named["language"]).lower() if "language" in named else "sql"
     if language not in ("sql", "plpgsql"):
         raise FeatureNotSupported(f"functions in LANGUAGE {language} are not supported; use sql or plpgsql")
-    function = Function(0, work.names.creation_schema(name.schema).id, catalog_names.checked(name.name), (), VOID,
+    schema = temporary_schema(work) if name.schema == TEMPORARY_SCHEMA else work.names.creation_schema(name.schema).id
+    function = Function(0, schema, catalog_names.checked(name.name), (), VOID,
                         _body(work, node, named), is_procedure="is_procedure" in node, language=language)
     function = _with_result(work.names, _with_parameters(work, function, node), node.get("returnType"))
     function = _with_options(work, function, [item for item in options if item["defname"] not in ("as", "language")])
@@ -254,6 +256,8 @@ def bind_alter_function(work: Work, node: Node) -> None:
 def move_function(work: Work, body: Node, kind: str, *, name: str | None = None, schema: int | None = None) -> None:
     """RENAME TO and SET SCHEMA. Triggers, views and expressions go on calling it."""
     function = existing_function(work, body["ObjectWithArgs"], kind)
+    if schema is not None and work.names.catalog.schema_by_id(function.schema).name == TEMPORARY_SCHEMA:
+        raise FeatureNotSupported("cannot move objects into or out of temporary schemas")
     moved = replace(function, name=catalog_names.checked(name or function.name), schema=schema or function.schema)
     work.add(lambda catalog: Change(catalog.with_object(moved)))
 

@@ -6,7 +6,7 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
-from phantomdb.core.catalog.objects import Function
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function
 from phantomdb.core.query import plan
 from phantomdb.core.query.builder import is_untyped
 from phantomdb.core.query.errors import (
@@ -46,7 +46,8 @@ def functions_named(names: Names, path: Sequence[str]) -> list[Function]:
     if schema in (["pg_catalog"], ["information_schema"]):
         return []
     schemas = dict.fromkeys(names.path(".".join(schema)))
-    return [item for number in schemas for item in names.catalog.functions(number, name)]
+    return [item for number in schemas for item in names.catalog.functions(number, name)
+            if schema or names.catalog.schema_by_id(number).name != TEMPORARY_SCHEMA]    # which must be named
 
 
 def invocation_of(binder: BaseExpressionBinder, call: Node) -> Invocation | None:

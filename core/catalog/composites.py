@@ -1,0 +1,64 @@
+"""Composite types in the columns of tables, and ALTER TYPE of their fields, as functions of the catalog.
+
+A row stores such a value as its text (core/query/values/records.py), so a change of the fields rewrites the rows.
+"""
+from __future__ import annotations
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog import alteration
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import describe, parts
+from phantomdb.core.catalog.objects import Column, StoredExpression, Table
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.values import OBJECT_NAMES, TEXT, Composite, Kind, Type, array, composed
+
+
+def obstacle_to_storing(catalog: Catalog, composite: Composite) -> str | None:
+    """Why no column can have the type: its stored texts would go out of date, or differ by the session."""
+    for part in parts(composite):
+        if isinstance(part, Composite) and part is not composite and not isinstance(catalog.get(part.id), Composite):
+            return f"it has a field of the row type {part.name}"
+        if isinstance(part, Type) and (part.kind is Kind.TIMESTAMPTZ or part.form in OBJECT_NAMES):
+            return f"it has a field of the type {part}"
+    return None if isinstance(catalog.get(composite.id), Composite) else "it is the type of a table's rows"
+
+
+def composite_of(type_: Type) -> Composite | None:
+    """That of the type, or of its elements."""
+    return type_.composite if type_.element is None else composite_of(type_.element)
+
+
+def _is_of(column: Column, number: int) -> bool:
+    return (composite := composite_of(column.type)) is not None and composite.id == number
+
+
+def columns_with(catalog: Catalog, composite: Composite) -> list[tuple[int, int]]:
+    """(table, column) of all that have the type. FeatureNotSupported: something else uses it, and so its fields."""
+    columns = []
+    for item in catalog.objects.values():
+        rest = item
+        if isinstance(item, Table) and item.materialized is None:
+            columns += [(item.id, column.id) for column in item.columns if _is_of(column, composite.id)]
+            rest = replace(item, columns=tuple([replace(column, type=TEXT) if _is_of(column, composite.id) else column
+                                                for column in item.columns]))
+        if item.id != composite.id and any(isinstance(part, Composite) and part.id == composite.id
+                                           for part in parts(rest)):
+            what = describe(item) if rest is item else f"an expression or another type in {describe(item)}"
+            raise FeatureNotSupported(f"cannot alter the fields of type {composite.name} because {what} uses it; drop "
+                                      "that first, and create it again")
+    return columns
+
+
+def convert_column(catalog: Catalog, table: int, column: int, composite: Composite) -> Change:
+    """Gives a column the type's new fields. Those that have kept their names keep their values."""
+    def changed(type_: Type) -> Type:
+        return composed(composite) if type_.element is None else array(changed(type_.element))
+
+    of = catalog.table(table)
+    before = of.column_by_id(column)
+    after = replace(before, type=changed(before.type))
+    conversion = StoredExpression("", plan.Cast(after.type, plan.Column(before.type, before.id, before.name)))
+    return alteration.change_type(catalog, replace(of, columns=tuple([
+        after if other is before else other for other in of.columns])), before, conversion)
