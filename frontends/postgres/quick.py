@@ -18,9 +18,17 @@ if TYPE_CHECKING:
     from phantomdb.core.frontend_types import Host
     from phantomdb.core.query.session import Session
     from phantomdb.frontends.postgres.formats import RowFormat
+    from phantomdb.frontends.sql.statements import Description
 
 TEXTS_MAX, TEXT_CHARACTERS_MAX = 1000, 4096
 _NO_ROWS = Result()
+
+
+def _suspended(prepared: Prepared, description: Description, form: RowFormat, formats: tuple[bytes, bytes],
+               result: Result) -> Portal:
+    portal = Portal(prepared, description, [], form, formats)
+    portal.result = result
+    return portal
 
 
 class Quick(QuickQueries):
@@ -49,6 +57,7 @@ class Quick(QuickQueries):
                 prepared.known.clear()
             known = prepared.known[key] = self._known(shortcut, portal.form, tag, prepared.needs_context)
             known.source, known.reader = description, prepared.flat_reader(formats)
+            known.portal_of = partial(_suspended, prepared, description, portal.form, portal.formats)
 
     def learn_text(self, text: str, statement: Statement, form: RowFormat, tag: str) -> None:
         """Called when a Query of one statement has run."""

@@ -119,6 +119,11 @@ SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
         query("CREATE TEMP TABLE t (id integer PRIMARY KEY, name text, price numeric(6, 2))"),
         *thrice(run(BY_ID, b"1") + SYNC, COUNT), query("DROP TABLE t"), run(BY_ID, b"1") + SYNC,
         query("SET search_path = nowhere"), run(BY_ID, b"1") + SYNC],
+    "a known statement with a limit": [
+        BEGIN, *[request for _ in range(3) for request in (
+            *[request for text in (BY_ID, "SELECT id FROM t WHERE id BETWEEN $1 AND 3 ORDER BY id") for request in (
+                parse(text) + bind(b"1") + execute(limit=1) + SYNC, execute(limit=1) + SYNC, execute(limit=5) + SYNC)],
+            query("COMMIT"), execute() + SYNC, BEGIN)]],
     "reported settings": [
         query("SET application_name = 'a'"), BEGIN, query("SET TimeZone = 'Asia/Tokyo'"),
         *thrice(run("SELECT $1::timestamptz AS t", b"2020-01-01 00:00") + SYNC), query("ROLLBACK"),

@@ -15,6 +15,8 @@ class Known:
     source: object
     """What it was learned from: a description, or the constants of a text."""
     reader: ValueReader | None
+    portal_of: Callable[[Result], object]
+    """The unnamed portal for a result of which Execute has taken only a part."""
     def __init__(self, run: _Run, run_at_once: _Run | None, is_change: bool, places: tuple[int, ...],
                  writer: RowWriter | None, head: bytes, tag: bytes, needs_context: bool, epoch: int) -> None: ...
     @property

@@ -33,7 +33,7 @@ cdef class Known:
     cdef RowWriter writer
     cdef bytes head, tag
     cdef readonly long epoch
-    cdef public object source
+    cdef public object source, portal_of
     cdef public ValueReader reader
 
     def __init__(self, run, run_at_once, bint is_change, tuple places not None, RowWriter writer, bytes head not None,
@@ -183,8 +183,7 @@ cdef class QuickQueries:
         if not skip(&stop, end, SYNC) or type(prepared) is not self.prepared_class:
             return None
         known = (<dict> prepared.known).get(<bytes> fields[2] + b"," + <bytes> fields[4])
-        if known is None or known.epoch != self.epoch or (
-                limit > 0 and known.writer is not None and self.session.all_rows is not None):   # it might be continued
+        if known is None or known.epoch != self.epoch:
             return None
         request = request_for(known, fields[3], False)
         request.limit, request.unnamed = limit, unnamed
@@ -225,22 +224,23 @@ cdef class QuickQueries:
         if known.writer is None:
             complete(request.out, known.tag, result.row_count)
         elif waits or known.is_change:                       # it must not run again
-            self.write_rows(request, result.fetchall())
+            self.write_rows(request, result)
         else:
             try:
-                self.write_rows(request, result.fetchall())
+                self.write_rows(request, result)
             except Exception:
                 return False
         self.unnamed = request.unnamed
-        if self.portals:
+        if request.limit > 0 and known.writer is not None and self.session.all_rows is not None:     # it may go on
+            self.portals[""] = known.portal_of(result)
+        elif self.portals:
             self.portals.pop("", None)
         return True
 
-    cdef int write_rows(self, Request request, list rows) except -1:
+    cdef int write_rows(self, Request request, result) except -1:
         cdef Known known = request.known
-        cdef bint is_suspended = 0 < request.limit <= len(rows)
-        if is_suspended:
-            rows = rows[:request.limit]
+        cdef list rows = result.fetchmany(request.limit) if request.limit > 0 else result.fetchall()
+        cdef bint is_suspended = 0 < request.limit == len(rows)
         if request.is_simple:
             append(request.out, known.head)
         if known.needs_context:
