@@ -139,8 +139,12 @@ class Contents:
                 reached = file.end
         return files
 
+    def reach(self, base: File) -> int:
+        """The last commit that a restore from this base can have."""
+        return max([base.start, *(file.end for file in self.following(base)[-1:])])
+
     def span(self, base: File) -> Span:
-        return Span(base.end, max([base.end, *(file.end for file in self.following(base)[-1:])]))
+        return Span(base.end, max(base.end, self.reach(base)))
 
     def spans(self) -> list[Span]:
         """All that can be restored, oldest first."""
@@ -157,8 +161,7 @@ class Contents:
 
     def leads_to(self, base: File, later: File) -> bool:
         """Whether the changes after `base` are all that happened until `later` was taken."""
-        reached = max([base.start, *(file.end for file in self.following(base)[-1:])])
-        return base.series == later.series and base.end <= later.end and later.start <= reached
+        return base.series == later.series and base.end <= later.end and later.start <= self.reach(base)
 
     def outdated(self, kept_from: int) -> Iterable[str]:
         """The files that no restore to `kept_from` or later needs. Bases come first, so that a removal that is

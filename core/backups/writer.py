@@ -31,7 +31,7 @@ class Writer:
         self.base: File | None = None                        # the newest of its series
         contents = self.contents()
         for base in contents.whole_bases[-1:]:
-            self._position = max([base.start, *(file.end for file in contents.following(base))])
+            self._position = contents.reach(base)
             if continues and self._has_commit(self._position):
                 self._series, self.base, self._commits = base.series, base, Commits(store, self._position)
                 return
@@ -103,6 +103,21 @@ class Writer:
                 base = base._replace(number=base.number + 1)
                 between()
         self.base = self._write(base, Head(store.format, store.manifest.partitions, store.stored.known))
+
+    def check(self) -> str | None:
+        """Lists the archive anew. If a restore would not give all that was added, it returns why, and needs a base."""
+        self._sizes = self._place.sizes()
+        contents, base = self.contents(), self.base
+        if base is None:
+            return None
+        if base not in contents.whole_bases or contents.reach(base) < self._position:
+            fault = f"files of the newest backup have disappeared from {self._place.name}"
+        elif contents.bases[-1].series != self._series:
+            fault = f"another database has written its backups to {self._place.name}; give each its own place"
+        else:
+            return None
+        self.base = None
+        return fault
 
     def remove_outdated(self, kept_from: int, between: Callable[[], object] = lambda: None) -> None:
         """Leaves what a restore to the timestamp `kept_from`, or any later one, needs."""

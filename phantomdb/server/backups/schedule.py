@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 LOOK_S = 1.0                             # between checks whether this node leads
 RETRY_S = 5.0
 PATIENCE_S = 900.0                       # for one upload; meanwhile the database keeps its log and versions for us
+CHECK_EVERY = 30                         # intervals of uploads between two listings, which are slow in a large bucket
 END_S = 10.0                             # for the last changes when the server stops
 log = logging.getLogger("phantomdb.server")
 
@@ -74,7 +75,8 @@ class Schedule:
         self._writer: Writer | None = None
         self._last: Writer | None = None                     # stays after an error: it knows what the archive has
         self._complete_at: float | None = None               # the archive has all that was committed before this time
-        self._changes_due_s = 0.0
+        self._changes_due_s = self._check_due_s = 0.0
+        self._has_ended_well = False
         self._woken, self._ending = threading.Event(), threading.Event()
         self._thread = threading.Thread(target=self._run, name="phantomdb-backups", daemon=True)
 
@@ -85,6 +87,9 @@ class Schedule:
         self._ending.set()
         self._woken.set()
         self._thread.join(END_S)
+        if not self._has_ended_well:
+            log.error("backup", extra={"facts": {"to": self.place.name, "age_s": self.age_s,
+                                                 "error": "the server stops before the backups have all commits"}})
 
     def want_base(self) -> None:
         self.is_base_wanted = True
@@ -124,10 +129,12 @@ class Schedule:
                 if not self.is_in_charge:
                     self._drop_writer()
                     self._last = self._complete_at = self.error = None
+                    self._has_ended_well = is_last
                 elif not is_last:
                     self._turn()
                 elif self._writer is not None and self._writer.base is not None:
                     self._writer.add_changes()
+                    self._has_ended_well = True
             except _Interrupted:
                 continue
             except Exception as error:   # noqa: BLE001 - backups must go on, whatever has failed
@@ -150,6 +157,7 @@ class Schedule:
             if writer.base is None or self.is_base_wanted or _age_s(writer.base.end) >= options.backup_every_s:
                 self._add_base(writer)
             self._keep_up()
+            self._check(writer)
         except (FeedLost, SnapshotTooOld):                   # the next writer would meet the same commit
             self._drop_writer()
             self._writer = self._last = Writer(self._store, self.place, continues=False)
@@ -180,6 +188,20 @@ class Schedule:
             self._writer.add_changes()
             if self._writer.base is not None:
                 self._complete_at, self.error = began, None
+
+    def _check(self, writer: Writer) -> None:
+        """Uploads go on succeeding after somebody has emptied the place, or has begun to share it."""
+        if time.monotonic() < self._check_due_s:
+            return
+        self._check_due_s = time.monotonic() + CHECK_EVERY * self.options.backup_changes_s
+        try:
+            fault = writer.check()
+        except StorageError as error:                        # the writer keeps its place in the log
+            self._note(error)
+            return
+        if fault is not None:
+            self._complete_at = None
+            self._note(StorageError(fault))
 
     def _drop_writer(self) -> None:
         writer, self._writer = self._writer, None
